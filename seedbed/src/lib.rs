@@ -230,7 +230,7 @@ pub use macros::test;
 pub use program::{
     Aborted, JoinHandle, Node, OperatorRequest, chance, collections, fs, io, net, sometimes, spawn, time,
 };
-pub use testbed::programs::{Client, Failure, Testbed};
+pub use testbed::programs::{Client, Failure, NamedClient, Testbed};
 
 pub use crate::trial::Trial;
 

@@ -1,5 +1,6 @@
 //! Programs under `#[seedbed::test]` and `Trial`: verdicts, failure messages and replays.
 
+mod named;
 mod options;
 mod transactions;
 

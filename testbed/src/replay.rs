@@ -202,7 +202,8 @@ fn key_out_of_range(spec: &RunSpec) -> Option<&'static str> {
     };
     let placement = (!spec.placement.is_none_or(fits)).then_some("placement");
     let sql = (!spec.agrees_on_sql()).then_some(if spec.sql.is_some() { "sql" } else { "workloads" });
-    spec.engine.invalid_field().or(placement).or(sql).or(machine).or(branch)
+    let maelstrom = (!spec.agrees_on_maelstrom()).then_some("workloads");
+    spec.engine.invalid_field().or(placement).or(sql).or(maelstrom).or(machine).or(branch)
 }
 
 /// An error that points at the first occurrence of a JSON key.

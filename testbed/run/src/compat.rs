@@ -127,6 +127,7 @@ impl From<&Plan> for RunSpec {
             transactions: plan.transactions,
             placement: None,
             sql: None,
+            maelstrom: None,
             only: plan.only,
             schedule: plan.faults.into_iter().map(entry).collect(),
             client_targets: BTreeMap::new(),

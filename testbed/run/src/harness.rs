@@ -4,6 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::fmt::Display;
 use std::hash::Hash;
 use std::rc::Rc;
+use std::time::Duration;
 
 use contract::{Address, GroupId, LogShape, NodeId, Replica, Time, WireSize};
 use sim::{Event, World, WorldConfig};
@@ -25,6 +26,9 @@ use crate::system::SystemUnderTest;
 use crate::watch::{Alert, Surroundings, Watch};
 use crate::{observe, panics};
 
+/// How often a system is asked whether it still [needs overtime](SystemUnderTest::needs_overtime).
+const OVERTIME_STEP: Duration = Duration::from_millis(10);
+
 /// The parts of a run that are the same for every system under test. `M` is the system's message type.
 #[non_exhaustive]
 pub struct Harness<M> {
@@ -36,6 +40,8 @@ pub struct Harness<M> {
     pub records: SharedRecords,
     /// The alerts that wait for the nemesis.
     pub alarms: SharedAlarms,
+    /// The clients of the world, with the operators.
+    pub(crate) clients: u16,
     pub(crate) recorder: Recorder,
     pub(crate) coverage: Coverage,
     pub(crate) judge: HistoryCheck,
@@ -43,6 +49,8 @@ pub struct Harness<M> {
     reached: Rc<Cell<Time>>,
     /// The sample at the end of the warm-up.
     warm: Option<Sample>,
+    /// The sample at the start of the overtime, which measurements leave out.
+    loaded: Option<Sample>,
 }
 
 /// The reason why a run ended before its time.
@@ -80,12 +88,14 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             world,
             records,
             alarms,
+            clients: config.clients,
             recorder,
             coverage,
             judge,
             keep_disks,
             reached,
             warm: None,
+            loaded: None,
         }
     }
 
@@ -193,7 +203,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         expectations: &mut MetricSnapshots,
         exceeded: &mut Ask<'_>,
     ) -> Option<EarlyStopReason> {
-        let Self { spec, world, records, recorder, coverage, judge, warm, reached, .. } = self;
+        let Self { spec, world, records, recorder, coverage, judge, warm, loaded, reached, .. } = self;
         let (spec, world, records): (&RunSpec, &World<M>, &RefCell<Records>) = (spec, world, records);
         system.start();
         system.on_faults_changed(nemesis);
@@ -202,7 +212,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let mut until = spec.until;
         loop {
             let Some(event) = system.next_event(world, until) else {
-                until = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until)?;
+                let repairs = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until);
+                until = repairs.or_else(|| system.needs_overtime(until).then(|| until + OVERTIME_STEP))?;
+                if repairs.is_none() && loaded.is_none() {
+                    *loaded =
+                        Some(Sample { at: spec.until, ..sample(spec, world, &records.borrow(), system) });
+                }
                 continue;
             };
             // A wake-up of its own would be an event, and so change the digest.
@@ -274,7 +289,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         verdict: Option<Verdict>,
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
-        let Self { spec, world, records, recorder, judge, keep_disks, warm, .. } = self;
+        let Self { spec, world, records, recorder, judge, keep_disks, warm, loaded, .. } = self;
         let records = &mut *records.borrow_mut();
         let last = sample(&spec, &world, records, &system);
         let unmet = expectations.unmet(&spec, &records.timings, &last);
@@ -323,7 +338,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let (history, invoked) = (std::mem::take(&mut records.history), std::mem::take(&mut records.invoked));
         let violated_at = records.violated_at;
         let log = std::mem::take(&mut records.timings);
-        let measurements = Measurements { spec, log, from: warm.unwrap_or(last), until: last };
+        let until = loaded.unwrap_or(last);
+        let measurements =
+            Measurements { spec, log, from: warm.filter(|it| it.at <= until.at).unwrap_or(until), until };
         Ok(RunResult {
             report,
             measurements,

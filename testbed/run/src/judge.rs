@@ -154,17 +154,15 @@ pub(crate) fn liveness(
 fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Verdict {
     match verdict {
         checker::Verdict::Ok => Verdict::Ok,
-        checker::Verdict::Violation(violation) => {
-            Verdict::Violation(linearizability_finding(&violation, recorder))
-        }
+        checker::Verdict::Violation(violation) => Verdict::Violation(violation_finding(&violation, recorder)),
         checker::Verdict::Unknown(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
     }
 }
 
-fn linearizability_finding(violation: &Violation, recorder: &Recorder) -> Finding {
+pub(crate) fn violation_finding(violation: &Violation, recorder: &Recorder) -> Finding {
     recorder.with(|timeline| timeline.blame(Blame::of_violation(violation)));
     Finding {
-        check: "linearizable".to_owned(),
+        check: violation.check.clone(),
         message: violation.to_string(),
         signature: violation.signature(),
         evidence: violation.window.clone(),
@@ -195,8 +193,7 @@ impl StreamingCheck {
         let mut found = None;
         for event in &events {
             let judged = self.stream.event(event).expect("the recorded history should be well-formed");
-            found =
-                found.or(judged.map(|violation| linearizability_finding(&violation, &records.recorder())));
+            found = found.or(judged.map(|violation| violation_finding(&violation, &records.recorder())));
             if found.is_some() {
                 break;
             }

@@ -45,7 +45,8 @@ impl RunSpec {
 impl RunResult {
     /// Returns the history of the kind given by [`RunSpec::recorded`].
     pub fn recording(&self, of: Recorded) -> Recording {
-        recording(of, &self.history, &self.transactions)
+        let of_maelstrom = self.guests.as_ref().and_then(|guests| guests.maelstrom.as_ref());
+        of_maelstrom.map_or_else(|| recording(of, &self.history, &self.transactions), |it| it.history.clone())
     }
 }
 

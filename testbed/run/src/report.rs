@@ -5,6 +5,8 @@ use std::fmt;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
+use checker::formats::Recording;
+use checker::rules::{OutcomeCounts, SetStatistics};
 use contract::{Address, Bug, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
 use sim::{Digest, WorldStats};
@@ -218,6 +220,55 @@ pub struct GuestReport {
     pub core_error: Option<String>,
     /// The lines of each machine, if the run [keeps its disks](crate::RunContext::keep_disks).
     pub output: BTreeMap<Address, Vec<(Time, String)>>,
+    /// The first reply to a client that did not have its form. Its operation counts as unanswered.
+    pub malformed_reply: Option<String>,
+    /// The history and the figures, if the nodes speak Maelstrom's protocol.
+    pub maelstrom: Option<MaelstromReport>,
+}
+
+/// The history and the figures of a run of Maelstrom's protocol.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct MaelstromReport {
+    /// The clients' operations.
+    pub history: Recording,
+    /// The messages from and to clients.
+    pub of_clients: MessageCounts,
+    /// The messages between nodes, and between nodes and services.
+    pub of_servers: MessageCounts,
+    /// The fates of the elements, if the workload has a set.
+    pub set: Option<SetStatistics>,
+    /// The verdict of the workload's model alone. `None` if the run ended early.
+    pub workload_verdict: Option<Verdict>,
+}
+
+/// A number of messages.
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct MessageCounts {
+    /// With those that were lost.
+    pub sent: u64,
+    /// With those that arrived twice.
+    pub received: u64,
+}
+
+impl MaelstromReport {
+    /// The share of the operations that succeeded.
+    pub fn availability(&self) -> f64 {
+        let OutcomeCounts { ok, invoked, .. } = OutcomeCounts::of(&self.history);
+        if invoked == 0 { 1.0 } else { ok as f64 / invoked as f64 }
+    }
+
+    /// The sent messages for each operation. `None` without operations.
+    pub fn per_operation(&self, messages: MessageCounts) -> Option<f64> {
+        let invoked = OutcomeCounts::of(&self.history).invoked;
+        (invoked > 0).then(|| messages.sent as f64 / invoked as f64)
+    }
+
+    /// The first kind of operation that was tried and never succeeded. A client's `crash` cannot.
+    pub fn never_succeeded(&self) -> Option<(&str, OutcomeCounts)> {
+        OutcomeCounts::by_name(&self.history).into_iter().find(|(f, counts)| counts.ok == 0 && *f != "crash")
+    }
 }
 
 /// A coverage goal: a situation that some runs of a sweep should reach.

@@ -48,6 +48,11 @@ pub trait SystemUnderTest: FaultTarget {
         None
     }
 
+    /// Whether the run must go on at a time beyond its planned end, because the clients have final work to do.
+    fn needs_overtime(&self, _now: Time) -> bool {
+        false
+    }
+
     /// Whether one event may take much real time. The run's limits are then polled after each.
     fn has_slow_events(&self) -> bool {
         false

@@ -4,6 +4,7 @@
 //! number. Paths identify faults by name. Adding a fault or a draw therefore changes no other choice.
 
 pub(crate) mod branch;
+mod maelstrom;
 pub(crate) mod schedule;
 mod workloads;
 
@@ -148,6 +149,7 @@ impl Scenario {
         spec.transactions = transactions;
         spec.placement = self.placement(choices);
         spec.sql = sql::spec(cluster, isolation);
+        spec.maelstrom = self.maelstrom(choices);
         spec.founders = founders;
         spec.limits = if file.limits.text == "any" { Limits::Any } else { Limits::Survivable };
         spec.zones = zones;

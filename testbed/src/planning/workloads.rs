@@ -7,7 +7,7 @@ use crate::plan::{KvMix, WorkloadPlan, nano};
 use crate::registry;
 use crate::scenario::sections::Workload;
 use crate::scenario::{Scenario, numbered};
-use crate::spec::{KeyAccess, KeyDistribution};
+use crate::spec::{KeyAccess, KeyDistribution, MaelstromWorkload};
 use crate::workload::{own_operations, transactions};
 
 impl Scenario {
@@ -56,7 +56,8 @@ fn usual_weights(serves: &[&str]) -> [f64; 7] {
 
 fn workload(name: &str, given: &Workload, serves: &[&str], choices: RandomStreams) -> WorkloadPlan {
     let path = |field: &str| format!("workload.{name}.{field}");
-    let transactional = transactions::kind(given.kind.value.text).is_some();
+    let kind = given.kind.value.text;
+    let has_actions = transactions::kind(kind).is_some() || MaelstromWorkload::named(kind).is_some();
     let weights = match &given.mix {
         Some(mix) => {
             mix.value.weights().map(|(name, draw)| choices.make(&path(&format!("mix.{name}")), &draw).0)
@@ -75,7 +76,7 @@ fn workload(name: &str, given: &Workload, serves: &[&str], choices: RandomStream
         timeout: choices.make(&path("timeout"), &given.timeout.value),
         retry_after: (given.retry_after.value.min(), given.retry_after.value.max()),
         value_size: usize::try_from(value_size).expect("a validated value size fits in usize"),
-        actions: if transactional { (given.actions.value.min(), given.actions.value.max()) } else { (0, 0) },
-        reads: if transactional { choices.make(&path("reads"), &given.reads).0 } else { 0.0 },
+        actions: if has_actions { (given.actions.value.min(), given.actions.value.max()) } else { (0, 0) },
+        reads: if has_actions { choices.make(&path("reads"), &given.reads).0 } else { 0.0 },
     }
 }

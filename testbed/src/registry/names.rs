@@ -16,6 +16,16 @@ pub const WORKLOADS: &[Named] = &[
     Named { name: "predicate", about: "SQL transactions that insert rows and select them by a condition" },
     Named { name: "index", about: "SQL writes, index builds, and comparisons of an index with its table" },
     Named { name: "hermitage", about: "Hermitage's cases of isolation, played in SQL by three clients" },
+    Named { name: "echo", about: "Maelstrom: each request gets its payload back" },
+    Named { name: "unique-ids", about: "Maelstrom: nodes generate ids that never repeat" },
+    Named { name: "broadcast", about: "Maelstrom: each message reaches every node" },
+    Named { name: "g-set", about: "Maelstrom: an eventually consistent set that only grows" },
+    Named { name: "g-counter", about: "Maelstrom: an eventually consistent counter that only grows" },
+    Named { name: "pn-counter", about: "Maelstrom: such a counter that also shrinks" },
+    Named { name: "lin-kv", about: "Maelstrom: read, write and cas on linearizable keys" },
+    Named { name: "txn-list-append", about: "Maelstrom: transactions that read lists and append to them" },
+    Named { name: "txn-rw-register", about: "Maelstrom: transactions that read registers and write them" },
+    Named { name: "kafka", about: "Maelstrom: logs by key, which clients append to and poll" },
 ];
 
 /// The consistency checks for histories.

@@ -12,7 +12,7 @@ use super::fault::{self, FaultSpec, SwarmSpec};
 use super::latency::Latency;
 use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
 use super::sections::{Cluster, Disk, File, Workload};
-use super::sql;
+use super::{maelstrom, sql};
 use crate::Recorded;
 use crate::limits::{self, RunSize};
 use crate::plan::Draw;
@@ -114,6 +114,7 @@ pub(super) fn check(
     check_load(file, problems);
     check_transactions(file, problems);
     sql::check(file, problems);
+    maelstrom::check(file, problems);
     check_placement(file, problems);
     check_roles(&file.cluster, problems);
     let fewest_clients = usize::from(file.cluster.clients.value.min());

@@ -31,7 +31,7 @@ section! {
 
     /// The clients of commands, or the SQL clients of the built-in servers.
     Client {
-        /// The protocol. One of `redis`, `http`, `postgres` or `lines`.
+        /// The protocol. One of `redis`, `http`, `postgres`, `lines` or `maelstrom`.
         "speaks" speaks: ValidatedName<ClientProtocols> = "lines",
         /// The nodes' port. `redis`, `http` and `postgres` need it for a command.
         "port" port: Option<WithSpan<u16>>,
@@ -259,16 +259,18 @@ impl TemplateReader<'_> {
             "redis" => ClientProtocol::Redis,
             "http" => ClientProtocol::Http,
             "postgres" => ClientProtocol::Postgres,
+            "maelstrom" => ClientProtocol::Maelstrom,
             _ => ClientProtocol::Lines,
         };
         let (speaks, is_lines) = (given.speaks.text, client.speaks == ClientProtocol::Lines);
+        let has_port = !is_lines && client.speaks != ClientProtocol::Maelstrom;
         match (&given.port, &given.command) {
-            (None, _) if !is_lines => self.refuse(
+            (None, _) if has_port => self.refuse(
                 span,
                 format!("a client that speaks {speaks} needs a `port`"),
                 "give the port on which the nodes listen",
             ),
-            (Some(port), _) if is_lines => self.refuse(
+            (Some(port), _) if !has_port => self.refuse(
                 &port.span,
                 "lines of JSON need no port",
                 "add speaks = \"redis\", \"http\" or \"postgres\", or leave it out",

@@ -8,7 +8,8 @@ use super::set;
 use crate::limits::{Quantity, exceeded};
 
 /// Keys to skip: names, descriptions, row definitions and the texts of commands.
-const TEXTS: [&str; 8] = ["values", "name", "about", "row", "environment", "files", "client", "output"];
+const TEXTS: [&str; 9] =
+    ["values", "name", "names", "about", "row", "environment", "files", "client", "output"];
 
 /// Reports numbers above their limits, and clamps them to avoid follow-up errors.
 pub(super) fn check(root: &mut DeTable<'_>, problems: &mut ProblemList) {

@@ -29,6 +29,7 @@ pub(crate) mod fault;
 mod fault_targets;
 pub(crate) mod geography;
 pub(crate) mod latency;
+pub(crate) mod maelstrom;
 mod maxima;
 pub(crate) mod mix;
 mod names;

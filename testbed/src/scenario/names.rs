@@ -199,7 +199,11 @@ sets! {
     /// Fault kinds.
     Faults, "fault", KINDS.iter().map(|info| info.name).collect();
     /// The protocols of the clients of commands.
-    ClientProtocols, "client protocol", vec!["redis", "http", "postgres", "lines"];
+    ClientProtocols, "client protocol", vec!["redis", "http", "postgres", "lines", "maelstrom"];
+    /// The maps of neighbours in Maelstrom's `broadcast`.
+    Topologies, "topology", run::spec::Topology::ALL.map(|(name, _)| name).into();
+    /// The isolation levels of Maelstrom's transactions.
+    IsolationLevels, "isolation level", checker::isolation::IsolationLevel::ALL.iter().map(|it| it.name()).collect();
     /// The encodings of keys and values in HTTP.
     Encodings, "encoding", vec!["text", "base64"];
     /// The behaviours of sockets and writes.

@@ -6,6 +6,7 @@ use super::commands::{Client, NodeOverrides, Output};
 use super::condition::{ClaimSchema, ConditionSchema, CoverageGoal};
 use super::decode::{OneOrMany, TextTable, WithSpan, section};
 use super::latency::Latency;
+use super::maelstrom::Maelstrom;
 use super::mix::MixChoice;
 use super::names::{
     Compressions, Cores, DEFAULT_ENGINE, DiskProfiles, Engines, Faults, HistoryChecks, Kernels,
@@ -40,6 +41,8 @@ section! {
         "transactions" transactions: Option<WithSpan<Transactions>>,
         /// Places each group of that store on three of the servers.
         "placement" placement: Option<WithSpan<Placement>>,
+        /// Settings for nodes that speak Maelstrom's protocol.
+        "maelstrom" maelstrom: WithSpan<Maelstrom> = "{}",
         /// The network model.
         "net" net: Net = "{}",
         /// The disk model.
@@ -354,7 +357,7 @@ section! {
         "value-size" value_size: WithSpan<RandomizableField<ByteSize>> = "8B",
         /// Number of operations per list transaction. A range is drawn again for each transaction.
         "actions" actions: WithSpan<RandomizableField<u32>> = "{ min = 1, max = 4 }",
-        /// Share of read-only operations or transactions. Applies only to transactional workloads.
+        /// Share of read-only operations or transactions. Applies only to transactions and to Maelstrom's workloads.
         "reads" reads: RandomizableField<Proportion> = "0.5",
     }
 

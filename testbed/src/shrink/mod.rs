@@ -183,9 +183,10 @@ impl ShrinkSearch<'_> {
         self.best.spec.system.commands.is_some()
     }
 
-    /// Whether this is a failure of liveness or cost. The workload and the quiet tail must then stay unchanged, or any
+    /// Whether this is a failure of liveness, availability or cost. The workload and the quiet tail must then stay unchanged, or any
     /// spec would fail.
     fn needs_whole_run(&self) -> bool {
-        self.signature == "liveness" || self.signature.starts_with("cost/")
+        let whole = ["cost/", "threshold/", "availability/"];
+        self.signature == "liveness" || whole.iter().any(|prefix| self.signature.starts_with(prefix))
     }
 }

@@ -39,7 +39,9 @@ pub fn operations(client: &ClientSpec) -> (Vec<&'static str>, Vec<&'static str>)
         ClientProtocol::Redis => {
             (vec!["get", "put", "append", "cas", "delete"], vec!["get", "put", "append", "delete"])
         }
-        ClientProtocol::Lines | ClientProtocol::Postgres => (Op::NAMES.to_vec(), vec!["get", "put"]),
+        ClientProtocol::Lines | ClientProtocol::Postgres | ClientProtocol::Maelstrom => {
+            (Op::NAMES.to_vec(), vec!["get", "put"])
+        }
         ClientProtocol::Http => {
             let given =
                 Vec::from_iter(Op::NAMES.into_iter().filter(|name| client.requests.contains_key(*name)));

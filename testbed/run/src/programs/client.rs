@@ -17,7 +17,7 @@ use super::ledger::SharedHistoryRecorder;
 use crate::arrivals::arrivals_of_client;
 
 /// How long a skipped operation takes.
-const SKIPPED: Duration = Duration::from_millis(1);
+pub(super) const SKIPPED: Duration = Duration::from_millis(1);
 
 /// A client. It dereferences to its machine, which has sockets, a clock and random numbers.
 pub struct Client<S: Spec> {
@@ -58,6 +58,15 @@ impl Failure {
     /// The operation may have taken effect. `reason` says why the outcome is unknown.
     pub fn unknown(reason: impl Display) -> Self {
         Self::Unknown(reason.to_string())
+    }
+
+    /// The outcome that a history records for a request's result.
+    pub(super) fn outcome<R>(result: Result<R, Self>) -> Outcome<R> {
+        match result {
+            Ok(answer) => Outcome::Ok(answer),
+            Err(Self::NoEffect(_)) => Outcome::Fail,
+            Err(Self::Unknown(_)) => Outcome::Unknown,
+        }
     }
 }
 
@@ -151,13 +160,8 @@ impl<S: Spec> Client<S> {
         let id = self.ledger.invoke(began, me, arrival, op);
         self.open.set(Some((id, began)));
         let ended = request.await;
-        let outcome = match &ended {
-            Ok(answer) => Outcome::Ok(answer.clone()),
-            Err(Failure::NoEffect(_)) => Outcome::Fail,
-            Err(Failure::Unknown(_)) => Outcome::Unknown,
-        };
         self.open.set(None);
-        self.ledger.complete(self.node.clock(), me, (id, began), outcome);
+        self.ledger.complete(self.node.clock(), me, (id, began), Failure::outcome(ended.clone()));
         ended
     }
 

@@ -5,6 +5,7 @@
 
 mod client;
 mod ledger;
+mod named;
 mod options;
 mod paced;
 mod points;
@@ -29,6 +30,9 @@ use serde::de::DeserializeOwned;
 
 pub use self::client::{Client, Failure};
 use self::ledger::ledger_of;
+pub use self::named::NamedClient;
+#[cfg(supervises)]
+pub(crate) use self::named::{NamedHistory, judge_recording};
 use self::system::ProgramCluster;
 pub(crate) use self::system::Supervisor;
 pub use self::versions::{Named, count_versions};
@@ -173,6 +177,20 @@ impl Testbed {
                 Box::pin(program(node, Rc::clone(&of), Rc::clone(&shared)))
             };
             (Box::new(clients), HistoryCheck::new(spec, true))
+        }));
+    }
+
+    /// Sets clients that keep a history of their own, and its check.
+    #[cfg(supervises)]
+    pub(crate) fn judged_clients<F: Future<Output = ()> + 'static>(
+        &mut self,
+        program: impl Fn(Node, Rc<RunSpec>, SharedRecords) -> F + 'static,
+        judge: crate::judge::HistoryCheckFn,
+    ) {
+        self.recording_clients(program);
+        let join = self.clients.take().expect("the clients were just set");
+        self.clients = Some(Box::new(move |spec, records| {
+            (join(spec, records).0, HistoryCheck::Model(judge, Budget { steps: spec.checks.steps }))
         }));
     }
 }

@@ -4,8 +4,8 @@ use std::future::Future;
 use std::rc::Rc;
 
 use checker::models::Kv;
+use contract::ClientId;
 use contract::kv::{Op, Ret};
-use contract::{ClientId, Outcome};
 use program::Node;
 use program::time::{Instant, sleep_until, timeout};
 
@@ -36,11 +36,7 @@ pub(super) async fn run<F: Future<Output = Result<Ret, Failure>>>(
         records.borrow_mut().arrived(me, arrivals.latest());
         let op = ops.op(arrival, &records);
         let asked = async { timeout(workload.timeout, request(client.clone(), op.clone())).await? };
-        let outcome = match client.call_of(arrival, op.clone(), asked).await {
-            Ok(ret) => Outcome::Ok(ret),
-            Err(Failure::NoEffect(_)) => Outcome::Fail,
-            Err(Failure::Unknown(_)) => Outcome::Unknown,
-        };
+        let outcome = Failure::outcome(client.call_of(arrival, op.clone(), asked).await);
         ops.learn(&op, &outcome, &records);
     }
 }

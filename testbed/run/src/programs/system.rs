@@ -35,6 +35,8 @@ pub(crate) trait Supervisor {
     fn before_down(&self, node: NodeId);
     /// The fault has struck.
     fn after_down(&self, node: NodeId, fault: &Fault);
+    /// See [`SystemUnderTest::needs_overtime`].
+    fn needs_overtime(&self, now: Time) -> bool;
     /// The run is over, and the machines still exist.
     fn close(&self);
 }
@@ -50,6 +52,8 @@ pub(super) struct ProgramCluster {
     /// The nodes that are up.
     nodes: Vec<Option<Machine>>,
     clients: Vec<Machine>,
+    /// With those beyond the spec's, which run the same program.
+    client_count: u16,
     /// The errors that the programs of live nodes returned.
     stopped: Rc<RefCell<BTreeMap<NodeId, String>>>,
     /// The packets that have arrived from other nodes, and their size.
@@ -77,10 +81,10 @@ impl ProgramCluster {
         let servers = servers.expect("the testbed setup must call `bed.servers(…)`");
         let versions = ServerVersions::new((first, servers), later, config.nodes);
         let (shared, runtime) = if on_tokio {
-            let (shared, runtime) = Shared::on_tokio(spec.seed, config.nodes, config.clients, &world);
+            let (shared, runtime) = Shared::on_tokio(spec.seed, config.nodes, harness.clients, &world);
             (shared, Some(runtime))
         } else {
-            (Shared::new(spec.seed, config.nodes, config.clients), None)
+            (Shared::new(spec.seed, config.nodes, harness.clients), None)
         };
         let watch = Rc::new(watch);
         let listener = Rc::clone(&watch);
@@ -95,6 +99,7 @@ impl ProgramCluster {
             program_of_clients,
             nodes: (0..config.nodes).map(|_| None).collect(),
             clients: Vec::new(),
+            client_count: harness.clients,
             stopped: Rc::default(),
             peer_messages: 0,
             peer_bytes: 0,
@@ -139,7 +144,7 @@ impl SystemUnderTest for ProgramCluster {
         for node in (1..=self.spec.world.nodes).map(NodeId) {
             self.start_node(node);
         }
-        for client in (1..=self.spec.world.clients).map(contract::ClientId) {
+        for client in (1..=self.client_count).map(contract::ClientId) {
             let machine = Machine::start(&self.shared, client.into(), self.world.env(client), None);
             machine.run((self.program_of_clients)(machine.node()));
             self.clients.push(machine);
@@ -179,6 +184,10 @@ impl SystemUnderTest for ProgramCluster {
 
     fn finding(&self) -> Option<Finding> {
         self.watch.finding().or_else(|| self.supervisor.as_ref()?.finding())
+    }
+
+    fn needs_overtime(&self, now: Time) -> bool {
+        self.supervisor.as_ref().is_some_and(|supervisor| supervisor.needs_overtime(now))
     }
 
     fn has_slow_events(&self) -> bool {

@@ -88,6 +88,8 @@ pub enum ClientProtocol {
     Lines,
     /// PostgreSQL's protocol, with the sessions of [`RunSpec::sql`](super::RunSpec::sql).
     Postgres,
+    /// Maelstrom's messages, with the settings of [`RunSpec::maelstrom`](super::RunSpec::maelstrom).
+    Maelstrom,
 }
 
 /// The clients of commands.

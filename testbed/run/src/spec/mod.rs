@@ -7,6 +7,7 @@
 mod commands;
 mod engine;
 mod keys;
+mod maelstrom;
 mod placement;
 mod schedule;
 mod sql;
@@ -24,6 +25,7 @@ pub use self::commands::{
 };
 pub use self::engine::EngineSpec;
 pub use self::keys::{KeyAccess, KeyDistribution};
+pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload, Topology};
 pub use self::placement::PlacementSpec;
 pub use self::schedule::ScheduleEntry;
 pub use self::sql::SqlSpec;
@@ -69,6 +71,9 @@ pub struct RunSpec {
     /// If given, clients run their transactions as SQL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql: Option<SqlSpec>,
+    /// If given, nodes and clients speak Maelstrom's protocol.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub maelstrom: Option<MaelstromSpec>,
     /// If given, only these operations are invoked. Each is a client and an arrival number, from 0. The others still
     /// arrive and are skipped, so the listed ones do not change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -92,7 +97,7 @@ pub struct RunSpec {
     /// The expectations about the run's measures.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub expectations: Vec<Expectation>,
-    /// The end of the run.
+    /// The end of the run. With Maelstrom's protocol it is the end of the load, and the final reads follow.
     pub until: Time,
     /// The time after the preload that [measurements](crate::Measurements) leave out. It changes no event. By default a
     /// quarter of the remaining run, but at most a second.
@@ -167,6 +172,7 @@ impl RunSpec {
             transactions: None,
             placement: None,
             sql: None,
+            maelstrom: None,
             only: None,
             schedule: Vec::new(),
             client_targets: BTreeMap::new(),

@@ -45,6 +45,14 @@ impl GuestMachine {
 
     /// Starts a command. With `answers`, lines of JSON on its standard output are answers to operations.
     pub(super) async fn start(&self, command: &Command, answers: bool) -> Rc<GuestProcess> {
+        let process = self.launch(command).await;
+        let (run, of_output) = (Rc::clone(&self.run), Rc::clone(&process));
+        drop(spawn(async move { of_output.read_output(&run, answers).await }));
+        process
+    }
+
+    /// Starts a command, and leaves its standard output to the caller.
+    pub(super) async fn launch(&self, command: &Command) -> Rc<GuestProcess> {
         command
             .arguments
             .iter()
@@ -64,8 +72,6 @@ impl GuestMachine {
                 run.record_line(&Node::current(), &line);
             }
         }));
-        let (run, of_output) = (Rc::clone(&self.run), Rc::clone(&process));
-        drop(spawn(async move { of_output.read_output(&run, answers).await }));
         process
     }
 }

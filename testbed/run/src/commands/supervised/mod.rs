@@ -4,6 +4,7 @@ mod clients;
 mod expansion;
 mod host;
 mod machine;
+mod maelstrom;
 mod node;
 mod output;
 mod writes;
@@ -24,6 +25,7 @@ use timeline::Recorder;
 use self::clients::ClientPool;
 use self::expansion::Expander;
 pub use self::host::{HostFacts, examine_host, missing_program};
+use self::maelstrom::MaelstromRun;
 use self::output::OutputLog;
 pub use self::output::check_pattern;
 use self::writes::WriteLedger;
@@ -57,6 +59,7 @@ struct CommandRun {
     early_end: RefCell<Option<EarlyEnd>>,
     /// See [`RunContext::cores`].
     cores: Option<PathBuf>,
+    maelstrom: Option<MaelstromRun>,
 }
 
 #[derive(Default)]
@@ -94,7 +97,10 @@ impl CommandRun {
         let addresses =
             self.nodes.borrow().get(&NodeId(1)).map(|state| state.listening.clone()).unwrap_or_default();
         let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string)).join(" and ");
-        match (client.speaks == ClientProtocol::Lines, addresses.is_empty()) {
+        match (
+            matches!(client.speaks, ClientProtocol::Lines | ClientProtocol::Maelstrom),
+            addresses.is_empty(),
+        ) {
             (true, _) if self.client_failure.borrow().is_none() => format!("{why}; is each answer flushed?"),
             (true, true) => why,
             (false, true) => format!("{why}; n1 listened on no port"),
@@ -160,6 +166,10 @@ impl Supervisor for CommandRun {
         }
     }
 
+    fn needs_overtime(&self, now: Time) -> bool {
+        self.maelstrom.as_ref().is_some_and(|maelstrom| maelstrom.needs_overtime(now))
+    }
+
     fn close(&self) {
         let Some(folder) = &self.cores else { return };
         for (node, state) in self.nodes.borrow().iter() {
@@ -181,7 +191,14 @@ impl Supervisor for CommandRun {
 /// If the spec has no commands, or they would not pass [`check`](super::check).
 pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Result<RunResult, Unfinished> {
     let (expander, keeps_output, cores) = (Expander::new(spec), context.keep_disks, context.cores.clone());
-    let harness = Harness::new(spec, context, 0, program::who_runs);
+    let maelstrom = MaelstromRun::of(spec);
+    let harness = match maelstrom {
+        // The services need one more machine.
+        Some(_) => {
+            Harness::new(&MaelstromRun::with_client_links(spec.clone()), context, 1, program::who_runs)
+        }
+        None => Harness::new(spec, context, 0, program::who_runs),
+    };
     let world = Rc::new(harness.world.clone());
     let run = Rc::new(CommandRun {
         output: OutputLog::new(&expander.commands.output, keeps_output),
@@ -194,6 +211,7 @@ pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Resul
         client_failure: RefCell::default(),
         early_end: RefCell::default(),
         cores,
+        maelstrom,
     });
     let setup = |bed: &mut Testbed| {
         let versions = (0..run.expander.commands.versions()).map(|version| {
@@ -202,6 +220,8 @@ pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Resul
         });
         if spec.sql.is_some() {
             clients::add_sql_clients(bed, &run);
+        } else if run.maelstrom.is_some() {
+            maelstrom::add_clients(bed, &run);
         } else {
             let clients = Rc::new(ClientPool::new(&run, spec));
             bed.requests(move |client, op| Rc::clone(&clients).perform(client, op));
@@ -228,6 +248,9 @@ pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Resul
         }
         _ => {}
     }
-    result.guests = Some(GuestReport { output: run.output.take_kept(), ..run.report.take() });
+    let mut guests = GuestReport { output: run.output.take_kept(), ..run.report.take() };
+    // A run that ended early was not judged, so its history is still open.
+    guests.maelstrom = guests.maelstrom.or_else(|| maelstrom::report(&run));
+    result.guests = Some(guests);
     Ok(result)
 }

@@ -12,9 +12,9 @@ use process::{Command, DATA, Exit};
 use program::Node;
 use program::time::sleep;
 
-use super::CommandRun;
 use super::clients::serve_lines;
 use super::machine::GuestMachine;
+use super::{CommandRun, maelstrom};
 use crate::spec::ClientProtocol;
 
 /// Runs one version of a node until one of its commands ends. The error says how.
@@ -32,7 +32,12 @@ pub(super) async fn run(run: Rc<CommandRun>, node: Node, version: usize) -> Resu
         let answers =
             processes.is_empty() && client.speaks == ClientProtocol::Lines && client.command.is_none();
         let command = run.expander.command(text, id);
-        let process = machine.start(&command, answers).await;
+        let is_relayed = processes.is_empty() && run.maelstrom.is_some();
+        let process =
+            if is_relayed { machine.launch(&command).await } else { machine.start(&command, answers).await };
+        if is_relayed {
+            maelstrom::relay(&run, id, &process);
+        }
         if answers {
             serve_lines(Rc::clone(&process)).await;
         }

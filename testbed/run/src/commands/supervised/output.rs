@@ -118,7 +118,7 @@ impl OutputLog {
 }
 
 /// A line without control characters, and cut to a length that can be read.
-fn shown(line: &str) -> String {
+pub(super) fn shown(line: &str) -> String {
     let start = line.chars().take(SHOWN_CHARACTERS_MAX).map(|c| if c.is_control() { ' ' } else { c });
     start.chain(line.chars().nth(SHOWN_CHARACTERS_MAX).map(|_| '…')).collect::<String>().trim_end().to_owned()
 }

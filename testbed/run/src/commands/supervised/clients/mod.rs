@@ -94,7 +94,9 @@ impl ClientPool {
                 http::perform(connection, &run.expander, node, op).await
             }
             (Session::Connection(connection), ClientProtocol::Lines) => lines::perform(connection, op).await,
-            (Session::Connection(_), ClientProtocol::Postgres) => unreachable!("SQL clients are in no pool"),
+            (Session::Connection(_), ClientProtocol::Postgres | ClientProtocol::Maelstrom) => {
+                unreachable!("these clients are in no pool")
+            }
         };
         if matches!(result, Ok(ref ret) if *ret != Ret::Swapped(false)) {
             run.writes.borrow_mut().acknowledge(run.now(), node, op);

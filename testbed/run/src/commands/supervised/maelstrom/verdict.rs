@@ -1,0 +1,83 @@
+//! The verdict on a finished run: its workload's model first, then Maelstrom's other checks, then the thresholds.
+
+use std::time::Duration;
+
+use checker::Budget;
+use checker::rules::{OutcomeCounts, SetStatistics, overlooked_by_maelstrom};
+use timeline::Recorder;
+
+use crate::commands::supervised::CommandRun;
+use crate::programs::judge_recording;
+use crate::report::{Finding, MaelstromReport, Verdict};
+use crate::spec::{MaelstromSpec, MaelstromWorkload};
+
+/// Ends the history, and gathers the run's figures.
+pub(in super::super) fn report(run: &CommandRun) -> Option<MaelstromReport> {
+    let maelstrom = run.maelstrom.as_ref()?;
+    let history = maelstrom.history.get().map(|it| it.take(maelstrom.workload.model())).unwrap_or_default();
+    let has_set = matches!(maelstrom.workload, MaelstromWorkload::Broadcast | MaelstromWorkload::GSet);
+    let [of_clients, of_servers] = maelstrom.network.counts.get();
+    let set = has_set.then(|| SetStatistics::of(&history));
+    Some(MaelstromReport { history, of_clients, of_servers, set, workload_verdict: None })
+}
+
+pub(super) fn judge(run: &CommandRun, budget: Budget, recorder: &Recorder) -> Verdict {
+    let (maelstrom, mut figures) =
+        (run.maelstrom(), report(run).expect("the run speaks Maelstrom's protocol"));
+    let (model, history) = (maelstrom.workload.model(), &figures.history);
+    let mut verdict = match maelstrom.busy_clients.get() {
+        0 => judge_recording(history, (model, &maelstrom.settings.levels), budget, recorder),
+        // An ordinary read would pass for a final one.
+        _ => Verdict::Inconclusive { what: "the run ended before its clients did".to_owned() },
+    };
+    let last_failure =
+        || run.client_failure.borrow().as_ref().map(|reason| format!("the last failure: {reason}"));
+    if let Verdict::Violation(finding) = &mut verdict {
+        finding.evidence.extend(last_failure().filter(|_| finding.signature.ends_with("/refused")));
+        finding
+            .evidence
+            .extend(overlooked_by_maelstrom(model, history, &finding.signature).map(str::to_owned));
+    }
+    figures.workload_verdict = Some(verdict.clone());
+    if maelstrom.busy_clients.get() == 0 && !matches!(verdict, Verdict::Violation(_)) {
+        let unavailable = unavailability(&figures, &maelstrom.settings)
+            .map(|finding| Finding { evidence: last_failure().into_iter().collect(), ..finding });
+        verdict =
+            unavailable.or_else(|| excess(&figures, &maelstrom.settings)).map_or(verdict, Verdict::Violation);
+    }
+    run.report.borrow_mut().maelstrom = Some(figures);
+    verdict
+}
+
+fn finding(check: &str, kind: &str, message: String) -> Finding {
+    Finding { signature: format!("{check}/{kind}"), ..Finding::of_run(check, message, Vec::new()) }
+}
+
+fn unavailability(figures: &MaelstromReport, settings: &MaelstromSpec) -> Option<Finding> {
+    if let Some((f, counts)) = figures.never_succeeded() {
+        return Some(finding("availability", f, format!("no {f} succeeded, of {}", counts.invoked)));
+    }
+    let least = settings.availability.filter(|least| figures.availability() < *least)?;
+    let OutcomeCounts { ok, invoked, .. } = OutcomeCounts::of(&figures.history);
+    let message = format!("only {ok} of {invoked} operations succeeded, but a share of {least} is demanded");
+    Some(finding("availability", "share", message))
+}
+
+fn excess(figures: &MaelstromReport, settings: &MaelstromSpec) -> Option<Finding> {
+    let messages = figures.per_operation(figures.of_servers).zip(settings.messages_per_operation);
+    if let Some((sent, limit)) = messages.filter(|(sent, limit)| sent >= limit) {
+        let message =
+            format!("servers sent {sent:.1} messages for each operation, but must stay below {limit}");
+        return Some(finding("threshold", "messages", message));
+    }
+    let latency = |(name, quantile, limit): (&str, f64, Option<Duration>)| {
+        let (latency, limit) =
+            figures.set.as_ref()?.stable_latency(quantile).zip(limit).filter(|(it, most)| it >= most)?;
+        let [latency, limit] = [latency, limit].map(|it| it.as_millis());
+        let message = format!("the {name} stable latency is {latency} ms, but must stay below {limit} ms");
+        Some(finding("threshold", &format!("{name}-latency"), message))
+    };
+    [("median", 0.5, settings.median_latency), ("maximum", 1.0, settings.max_latency)]
+        .into_iter()
+        .find_map(latency)
+}
