@@ -19,6 +19,8 @@ use crate::commands::compare;
 use crate::commands::doctor::DoctorArgs;
 use crate::commands::explain::ExplainArgs;
 use crate::commands::hunt::HuntArgs;
+use crate::commands::maelstrom::args::MaelstromCommand;
+use crate::commands::new::node::Language;
 use crate::commands::real::calibrate::CalibrateArgs;
 use crate::commands::real::cluster::ClusterArgs;
 use crate::commands::real::kv::KvArgs;
@@ -74,6 +76,9 @@ pub(crate) enum Command {
     Compare(CompareArgs),
     /// Check every reachable state of a protocol within bounds
     Explore(ExploreArgs),
+    /// Test nodes that were written for Maelstrom, with its flags
+    #[command(subcommand)]
+    Maelstrom(MaelstromCommand),
     /// Check histories recorded by `run --history` or by other tools
     Check(CheckArgs),
     /// Work with recorded histories
@@ -524,6 +529,9 @@ pub(crate) struct NewArgs {
     /// Write a folder instead: a scenario whose nodes run this command, and a client
     #[arg(long, value_name = "COMMAND", conflicts_with_all = ["from", "crate"])]
     pub(crate) command: Option<String>,
+    /// Write a folder instead: a node that speaks Maelstrom's protocol
+    #[arg(long, value_name = "LANGUAGE", conflicts_with_all = ["from", "crate", "command"])]
+    pub(crate) node: Option<Language>,
     /// The source of the new crate's `seedbed` dependency: a folder or a git URL; by default the source of this program
     #[arg(long, value_name = "SOURCE", requires = "crate")]
     pub(crate) seedbed: Option<String>,

@@ -1,7 +1,5 @@
 //! The exit status of the process.
 
-use std::process::ExitCode;
-
 use testbed::Verdict;
 
 /// The exit codes.
@@ -22,6 +20,8 @@ pub(crate) enum Exit {
     OwnBug = 70,
     /// Interrupted and resumable (`EX_TEMPFAIL`).
     Interrupted = 75,
+    /// A node crashed or broke the protocol. Only `seedbed maelstrom` tells that from a violation.
+    NodeCrashed = 255,
 }
 
 impl Exit {
@@ -32,11 +32,5 @@ impl Exit {
             Verdict::Violation(_) => Self::Violation,
             Verdict::Inconclusive { .. } => Self::Inconclusive,
         }
-    }
-}
-
-impl From<Exit> for ExitCode {
-    fn from(exit: Exit) -> Self {
-        Self::from(exit as u8)
     }
 }

@@ -7,7 +7,7 @@ use clap::{Command, CommandFactory};
 use crate::args::Args;
 
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Find failures", &["run", "sweep", "hunt", "explore"]),
+    ("Find failures", &["run", "sweep", "hunt", "explore", "maelstrom"]),
     ("Understand a failure", &["replay", "shrink", "play", "explain"]),
     ("Measure", &["compare", "budget", "calibrate"]),
     ("Judge histories", &["check", "history"]),

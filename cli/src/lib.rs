@@ -46,6 +46,13 @@ use term::Terminal;
 /// body of a program's `main`.
 pub fn main(guests: Vec<Protocol>) -> ExitCode {
     registry::invite(guests);
+    let exit = run();
+    // This must not depend on parsing, because a usage error has another code too.
+    let is_maelstrom = std::env::args_os().nth(1).is_some_and(|command| command == "maelstrom");
+    ExitCode::from(if is_maelstrom { commands::maelstrom::exit_code(exit) } else { exit as u8 })
+}
+
+fn run() -> Exit {
     let args = match parse() {
         Ok(args) => args,
         Err(error) => {
@@ -55,8 +62,7 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
                 check_stdout(Exit::Holds, &Terminal::detect())
             } else {
                 Exit::BadInput
-            }
-            .into();
+            };
         }
     };
     let term = Terminal::detect();
@@ -74,6 +80,7 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
         Command::Shrink(args) => commands::shrink::run(&args, &term),
         Command::Compare(args) => commands::compare::run(&args, &term),
         Command::Explore(args) => commands::explore::run(&args, &term),
+        Command::Maelstrom(command) => commands::maelstrom::run(command, &term),
         Command::Check(args) => commands::check::run(&args, &term),
         Command::History(HistoryCommand::Convert(args)) => commands::convert::run(&args, &term),
         Command::Serve(args) => commands::real::serve::run(*args),
@@ -103,7 +110,7 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
             Exit::OwnBug
         }
     };
-    check_stdout(exit, &term).into()
+    check_stdout(exit, &term)
 }
 
 fn parse() -> Result<Args, clap::Error> {

@@ -4,7 +4,8 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use testbed::RunSpec;
-use testbed::report::Fired;
+use testbed::report::{Fired, GuestReport};
+use testbed::spec::MaelstromSpec;
 use testbed::view::wording::{headline, plain};
 use testbed::{Bug, RunResult, Verdict};
 
@@ -60,10 +61,34 @@ pub(crate) fn bug_not_reached(bug: Bug) -> String {
     format!("execution never reached {bug}")
 }
 
+/// The lines about a run of Maelstrom's protocol.
+fn maelstrom_figures(
+    spec: &RunSpec,
+    settings: &MaelstromSpec,
+    guests: &GuestReport,
+    line: &mut dyn FnMut(&str, String),
+) {
+    let Some(figures) = &guests.maelstrom else { return };
+    let renamed = settings.nodes(spec.world.nodes).into_iter().filter(|(name, id)| *name != id.to_string());
+    let renamed = Vec::from_iter(renamed.map(|(name, id)| format!("{name} is {id}")));
+    if !renamed.is_empty() {
+        line("names", format!("{} in faults and reports", renamed.join(", ")));
+    }
+    line("available", format!("{:.1} % of the operations succeeded", 100.0 * figures.availability()));
+    if let Some(messages) = figures.per_operation(figures.of_servers) {
+        line("msgs-per-op", format!("{messages:.2} between servers"));
+    }
+    let latency = |quantile| Some(figures.set.as_ref()?.stable_latency(quantile)?.as_millis());
+    if let [Some(median), Some(max)] = [0.5, 1.0].map(latency) {
+        line("stable in", format!("{median} ms in the median, and {max} ms at most"));
+    }
+    guests.malformed_reply.iter().for_each(|reply| line("warning", reply.clone()));
+}
+
 /// The whole report of a run that took `took` on this machine.
 pub(crate) fn report(
     spec: &RunSpec,
-    RunResult { report, measurements, .. }: &RunResult,
+    RunResult { report, measurements, guests, .. }: &RunResult,
     took: Duration,
     verbose: bool,
     out: OutputStream,
@@ -113,27 +138,32 @@ pub(crate) fn report(
             count(report.world.messages_to_down)
         ),
     );
-    line(
-        "disks",
-        format!(
-            "{} fsyncs, {} writes of {}, {} reads",
-            count(report.world.disk_flushes),
-            count(report.world.disk_writes),
-            bytes(report.world.disk_bytes_written),
-            count(report.world.disk_reads)
-        ),
-    );
-    line(
-        "cluster did",
-        format!(
-            "{}, {}, {} entries applied, {} journal records in {} group commits",
-            counted(report.seen.elections, "election"),
-            counted(report.world.crashes, "crash"),
-            count(report.seen.entries_applied),
-            count(report.storage.journal_records),
-            count(report.storage.journal_flushes)
-        ),
-    );
+    match spec.maelstrom.as_ref().zip(guests.as_ref()) {
+        Some((settings, guests)) => maelstrom_figures(spec, settings, guests, &mut line),
+        None => {
+            line(
+                "disks",
+                format!(
+                    "{} fsyncs, {} writes of {}, {} reads",
+                    count(report.world.disk_flushes),
+                    count(report.world.disk_writes),
+                    bytes(report.world.disk_bytes_written),
+                    count(report.world.disk_reads)
+                ),
+            );
+            line(
+                "cluster did",
+                format!(
+                    "{}, {}, {} entries applied, {} journal records in {} group commits",
+                    counted(report.seen.elections, "election"),
+                    counted(report.world.crashes, "crash"),
+                    count(report.seen.entries_applied),
+                    count(report.storage.journal_records),
+                    count(report.storage.journal_flushes)
+                ),
+            );
+        }
+    }
     let value = |name: &str| measurements.value(name).expect("the summary should name only known measures");
     let percentiles = |of: &str| {
         let millis = ["p50", "p90", "p99", "max"].map(|rank| (rank, value(&format!("{of}-{rank}-ms"))));

@@ -33,7 +33,7 @@ pub(crate) struct HtmlReportArgs {
     open: bool,
 }
 
-#[derive(Clone, Debug, Args)]
+#[derive(Clone, Debug, Default, Args)]
 #[command(next_help_heading = "Views")]
 pub(crate) struct VisualizationArgs {
     #[command(flatten)]
@@ -73,6 +73,10 @@ pub(crate) fn prepare(path: &Path) -> Result<(), Problem> {
 }
 
 impl HtmlReportArgs {
+    pub(crate) fn at(path: PathBuf) -> Self {
+        Self { report: Some(path), open: false }
+    }
+
     pub(crate) fn path(&self) -> Option<&Path> {
         self.report.as_deref().or(self.open.then_some(Path::new(DEFAULT_REPORT_PATH)))
     }
@@ -114,6 +118,10 @@ impl HtmlReportArgs {
 type ExportFn = fn(&Timeline, &mut dyn Write) -> io::Result<()>;
 
 impl VisualizationArgs {
+    pub(crate) fn of_page(page: HtmlReportArgs) -> Self {
+        Self { page, ..Self::default() }
+    }
+
     fn exports(&self) -> impl Iterator<Item = (&Path, ExportFn)> {
         let all: [(_, ExportFn); 3] = [
             (&self.perfetto, export::perfetto),

@@ -10,6 +10,8 @@ mod fuzz;
 mod histories;
 mod hunt;
 mod losses;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod maelstrom;
 mod nesting;
 mod new;
 #[cfg(unix)]

@@ -10,6 +10,7 @@ pub(crate) mod explain;
 pub(crate) mod explore;
 pub(crate) mod hunt;
 pub(crate) mod list;
+pub(crate) mod maelstrom;
 pub(crate) mod man;
 pub(crate) mod new;
 pub(crate) mod play;

@@ -1,6 +1,7 @@
 //! `seedbed new`: writes a scenario or a crate to start from.
 
 mod command;
+pub(crate) mod node;
 mod start;
 
 use std::fs::File;
@@ -18,6 +19,9 @@ use crate::text::{myself, quoted};
 pub(crate) fn run(args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
     if let Some(given) = &args.command {
         return command::run(&args.file, given, term);
+    }
+    if let Some(language) = args.node {
+        return node::run(&args.file, language, term);
     }
     if let Some(template) = start::template(args) {
         return start::run(template, args, term);

@@ -6,6 +6,7 @@ use serde_json::Value;
 use testbed::checker::Verdict;
 use testbed::checker::formats::{FormatError, Kind, Recording};
 use testbed::checker::models::AnyModel;
+use testbed::checker::rules::overlooked_by_maelstrom;
 
 use super::HistoryVerdict;
 use super::object::is_set;
@@ -124,4 +125,12 @@ pub(super) fn eventual_hint(judgement: &HistoryVerdict) -> Option<String> {
     let Verdict::Violation(violation) = &result.judged.verdict else { return None };
     (is_set(result.model) && violation.reason.kind == "stale")
         .then(|| "to allow stale reads, give --consistency eventual".to_owned())
+}
+
+/// Says so if Maelstrom's checker is blind to the violation of a rule. Only Maelstrom's histories have those models.
+pub(super) fn maelstrom_hint(recording: &Recording, judgement: &HistoryVerdict) -> Option<String> {
+    let HistoryVerdict::Object(result) = judgement else { return None };
+    let Verdict::Violation(violation) = &result.judged.verdict else { return None };
+    let model = result.model.is_rule().then_some(AnyModel::Object(result.model))?;
+    overlooked_by_maelstrom(model, recording, &violation.signature()).map(str::to_owned)
 }

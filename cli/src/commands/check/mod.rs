@@ -133,6 +133,7 @@ fn check(file: &Path, args: &CheckArgs) -> CheckResult {
                 notes.extend(result.initial_hint());
             }
             notes.extend(advice::eventual_hint(&judgement));
+            notes.extend(advice::maelstrom_hint(&recording, &judgement));
             let vacuity = Vacuity::of(&recording, &judgement);
             let mut report =
                 FileReport { judgement, vacuity, skipped: recording.skipped(), notes, chapter: None };
@@ -156,6 +157,11 @@ fn judge(
     budget: Budget,
 ) -> Result<HistoryVerdict, FormatError> {
     match (model, promise) {
+        (AnyModel::Object(model), Some(_)) if model.is_rule() => Err(source::option_error(
+            file,
+            "--consistency",
+            &format!("the model `{}` has its own", model.name),
+        )),
         (model, Some(Guarantee::Eventual)) => {
             object::ConsistencyResult::of_eventual(file, recording, model).map(HistoryVerdict::Object)
         }

@@ -20,8 +20,8 @@ pub(super) struct ConsistencyResult {
     /// The name of the consistency model.
     pub(super) promise: String,
     pub(super) judged: Judged,
-    /// Whether a set has no stable element. Only eventual consistency needs one.
-    pub(super) lacks_stable_elements: bool,
+    /// Why the final reads show nothing. Only eventual consistency needs them.
+    pub(super) missing_evidence: Option<&'static str>,
 }
 
 impl ConsistencyResult {
@@ -32,7 +32,8 @@ impl ConsistencyResult {
         budget: Budget,
     ) -> Result<Self, FormatError> {
         let judged = model.judge_weak(recording, promise, budget)?;
-        Ok(Self { model, promise: promise.to_string(), judged, lacks_stable_elements: false })
+        let promise = if model.is_rule() { model.name.to_owned() } else { promise.to_string() };
+        Ok(Self { model, promise, judged, missing_evidence: model.missing_evidence(recording) })
     }
 
     /// Checks eventual consistency, which is defined for sets alone.
@@ -50,7 +51,8 @@ impl ConsistencyResult {
             }
         };
         let JudgedSets { judged, has_stable_elements, .. } = eventual_set::judge(recording)?;
-        Ok(Self { model, promise: EVENTUAL.to_owned(), judged, lacks_stable_elements: !has_stable_elements })
+        let missing_evidence = (!has_stable_elements).then_some("no final read shows an element");
+        Ok(Self { model, promise: EVENTUAL.to_owned(), judged, missing_evidence })
     }
 
     /// The result as text.
@@ -64,7 +66,7 @@ impl ConsistencyResult {
         let mut text = format!("{}: {}", file.display(), term.paint(out, style, verdict));
         let (operations, answered) =
             (counted(judged.operations as u64, "operation"), count(judged.answered as u64));
-        let is_default = promise == Consistency::default().name();
+        let is_default = promise == Consistency::default().name() || model.is_rule();
         let promise = if is_default { String::new() } else { format!("{promise}, ") };
         let _ = writeln!(text, " ({}, {promise}{operations}, {answered} answered)", model.name);
         if let Verdict::Violation(violation) = &judged.verdict {

@@ -21,23 +21,23 @@ pub(super) struct Vacuity {
 #[derive(Clone, Copy)]
 enum Evidence {
     Answers,
-    StableElements,
+    /// The text says what the final reads lack.
+    StableElements(&'static str),
 }
 
 impl Vacuity {
     /// `None` if the history shows something. A violation always does.
     pub(super) fn of(recording: &Recording, judgement: &HistoryVerdict) -> Option<Self> {
         let events = |kind| recording.records().iter().filter(|record| record.kind == kind).count() as u64;
-        let (model, lacks_stable_elements) = match judgement {
-            HistoryVerdict::Object(result) => (result.model.name, result.lacks_stable_elements),
-            HistoryVerdict::Transactions(result) => (result.model.name, false),
+        let (model, missing_evidence) = match judgement {
+            HistoryVerdict::Object(result) => (result.model.name, result.missing_evidence),
+            HistoryVerdict::Transactions(result) => (result.model.name, None),
         };
         let answered = events(Kind::Ok);
         let missing = match answered {
             _ if judgement.is_violation() => return None,
             0 => Evidence::Answers,
-            _ if lacks_stable_elements => Evidence::StableElements,
-            _ => return None,
+            _ => Evidence::StableElements(missing_evidence?),
         };
         Some(Self { missing, model, operations: events(Kind::Invoke), answered })
     }
@@ -53,7 +53,7 @@ impl Vacuity {
     pub(super) fn amend(&self, document: &mut Value) {
         let what = match self.missing {
             Evidence::Answers => "answers",
-            Evidence::StableElements => "stable-elements",
+            Evidence::StableElements(_) => "stable-elements",
         };
         let unknown = json!({ "what": what, "steps": 0, "linearized": 0, "operations": self.answered });
         document["verdict"] = json!({ "Unknown": unknown });
@@ -67,7 +67,7 @@ impl fmt::Display for Vacuity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self.missing {
             Evidence::Answers => "no operation was answered",
-            Evidence::StableElements => "no final read shows an element",
+            Evidence::StableElements(text) => text,
         })
     }
 }

@@ -1,0 +1,70 @@
+//! Checks that `--bin` can start, because the kernel's own errors do not say why a script cannot.
+
+use std::fs::File;
+use std::io::Read;
+use std::path::Path;
+
+use crate::problem::Problem;
+use crate::text::{one_line, quoted};
+
+/// Linux reads this much of a script's first line (`BINPRM_BUF_SIZE`).
+const HEAD_BYTES: u64 = 256;
+
+/// The absolute path of a node's program. As in Maelstrom, a bare name is a file of the current folder.
+pub(super) fn locate(bin: &Path) -> Result<String, Problem> {
+    let refuse = |what: &str, help: &str| Problem::refused(format!("{}: {what}", bin.display()), help);
+    let mut head = Vec::new();
+    let read = File::open(bin).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+    let path = read.and_then(|_| bin.canonicalize());
+    let path =
+        path.map_err(|error| refuse(&error.to_string(), "give --bin the path of the node's built program"))?;
+    let first = String::from_utf8_lossy(head.split(|byte| *byte == b'\n').next().unwrap_or_default());
+    match first.strip_prefix("#!") {
+        _ if head.starts_with(b"\x7fELF") => {}
+        None => {
+            let help = "build it, or begin a script with a line such as #!/usr/bin/env python3";
+            return Err(refuse(
+                "it is neither a Linux program nor a script that names its interpreter",
+                help,
+            ));
+        }
+        Some(line) if line.ends_with('\r') => {
+            return Err(refuse("line 1 ends with a carriage return", "save the file with Unix line ends"));
+        }
+        Some(line) => {
+            if let Some(name) = missing_interpreter(line) {
+                let what =
+                    format!("line 1 names the interpreter `{}`, which is not installed", one_line(name));
+                return Err(refuse(&what, "install it, or correct that line"));
+            }
+        }
+    }
+    if !is_executable(&path) {
+        return Err(refuse(
+            "it is not executable",
+            &format!("run chmod +x {}", quoted(&bin.display().to_string())),
+        ));
+    }
+    path.into_os_string().into_string().map_err(|_| refuse("its path is not UTF-8", "rename it"))
+}
+
+fn missing_interpreter(line: &str) -> Option<&str> {
+    let mut words = line.split_whitespace();
+    let first = words.next().unwrap_or_default();
+    if !is_executable(Path::new(first)) {
+        return Some(first);
+    }
+    let name = words
+        .find(|word| !word.starts_with('-') && !word.contains('='))
+        .filter(|_| first.ends_with("/env"))?;
+    let folders = std::env::var_os("PATH").unwrap_or_default();
+    (!std::env::split_paths(&folders).any(|folder| is_executable(&folder.join(name)))).then_some(name)
+}
+
+fn is_executable(path: &Path) -> bool {
+    #[cfg(unix)]
+    let has_bit = |it: &std::fs::Metadata| std::os::unix::fs::MetadataExt::mode(it) & 0o111 != 0;
+    #[cfg(not(unix))]
+    let has_bit = |_: &std::fs::Metadata| true;
+    path.metadata().is_ok_and(|it| it.is_file() && has_bit(&it))
+}
