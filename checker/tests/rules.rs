@@ -5,7 +5,7 @@ use std::time::Duration;
 use seedbed_checker::formats::{Recording, edn};
 use seedbed_checker::generate::Draw;
 use seedbed_checker::models::{AnyModel, Model};
-use seedbed_checker::rules::{SetStatistics, overlooked_by_maelstrom};
+use seedbed_checker::rules::{Flaw, SetStatistics, overlooked_by_maelstrom};
 use seedbed_checker::{Budget, Verdict};
 
 /// A history of operations in turn, such as `0 add 1 = ok 1`, separated by semicolons. Each event takes a second.
@@ -35,8 +35,10 @@ fn judged(model: &str, operations: &str) -> String {
 }
 
 fn is_overlooked(model: &str, operations: &str) -> bool {
-    let model = AnyModel::named(model).expect("the model should exist");
-    overlooked_by_maelstrom(model, &history(operations), "").is_some()
+    let (model, recording) = (Model::named(model).expect("the model should exist"), history(operations));
+    let judged = model.judge(&recording, Budget::default()).expect("the model has these operations");
+    let Verdict::Violation(violation) = judged.verdict else { panic!("{operations} should be a violation") };
+    overlooked_by_maelstrom(AnyModel::Object(model), &recording, &Flaw::Object(violation.reason)).is_some()
 }
 
 #[test]

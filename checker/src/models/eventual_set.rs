@@ -28,6 +28,9 @@ use crate::spec::Reason;
 /// The name of this consistency model.
 pub const EVENTUAL: &str = "eventual";
 
+/// Why a history without stable elements shows nothing.
+pub const NO_STABLE_ELEMENT: &str = "no final read shows an element";
+
 /// A verdict on eventual consistency.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]

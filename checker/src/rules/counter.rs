@@ -17,7 +17,7 @@ pub(super) fn judge(recording: &Recording, exchanges: &[Exchange<'_>]) -> Result
     // The sums of the subsets of the uncertain adds, as sorted inclusive ranges.
     let (mut certain, mut sums) = (recording.initial.as_i64().map_or(0, i128::from), vec![(0, 0)]);
     for exchange in exchanges {
-        exchange.require("add, read")?;
+        exchange.require(&["add", "read"])?;
         match (exchange.call.f.as_str(), exchange.outcome()) {
             ("add", Kind::Ok) => certain += number(exchange.call)?,
             ("add", Kind::Info) => sums = with_optional(sums, number(exchange.call)?),

@@ -55,12 +55,15 @@ impl<'r> Exchange<'r> {
         self.end.filter(|end| end.kind == Kind::Ok).map(|end| &end.value)
     }
 
-    /// Refuses an operation whose name is none of these, which are separated by commas.
-    pub(super) fn require(&self, names: &str) -> Result<(), FormatError> {
-        if names.split(", ").any(|name| name == self.call.f) {
+    /// Refuses an operation whose name is none of these.
+    pub(super) fn require(&self, names: &[&str]) -> Result<(), FormatError> {
+        if names.contains(&&*self.call.f) {
             return Ok(());
         }
-        Err(FormatError::Line { line: self.call.line, what: Expected::operation(names, &self.call.f) })
+        Err(FormatError::Line {
+            line: self.call.line,
+            what: Expected::operation(&names.join(", "), &self.call.f),
+        })
     }
 
     fn text(&self) -> String {

@@ -18,6 +18,9 @@ use super::exchange::{Exchange, unlike};
 use crate::formats::{FormatError, Kind, Recording};
 use crate::judge::Verdict;
 
+/// The kind of violation in which no poll returns an acknowledged message.
+pub(super) const UNSEEN: &str = "unseen";
+
 const CHECK: &str = "kafka";
 
 /// A message at its offset, as an answer shows it.
@@ -72,7 +75,7 @@ fn sightings<'a>(source: &'a Exchange<'a>, answer: &Value) -> Option<Vec<Sightin
 pub(super) fn judge(_: &Recording, exchanges: &[Exchange<'_>]) -> Result<Verdict, FormatError> {
     let (mut sends, mut answers) = (BTreeMap::new(), Vec::new());
     for exchange in exchanges {
-        exchange.require("send, poll, assign, crash")?;
+        exchange.require(&["send", "poll", "assign", "crash"])?;
         if exchange.call.f == "send" {
             let action = exchange.call.value.get(0).and_then(|action| Some((action.get(1)?, action.get(2)?)));
             let (key, message) = action.ok_or_else(|| unlike(exchange.call, "[[send key message]]"))?;
@@ -177,7 +180,7 @@ fn check_delivery(logs: &Logs<'_>, exchanges: &[Exchange<'_>]) -> Result<(), Box
                 format!("no poll returned it, and {} returned offset {}", later.source.named(), later.offset);
             Err(sent.breaks("lost", &but, &[later.source]))
         }
-        Some((sent, None)) => Err(sent.breaks("unseen", "no poll returned it", &[])),
+        Some((sent, None)) => Err(sent.breaks(UNSEEN, "no poll returned it", &[])),
         None => Ok(()),
     }
 }

@@ -18,8 +18,10 @@ use serde_json::Value;
 use self::exchange::Exchange;
 pub use self::set::SetStatistics;
 use crate::formats::{FormatError, Judged, Kind, Record, Recorder, Recording};
+use crate::isolation::AnomalyKind;
 use crate::judge::{Budget, Verdict};
 use crate::models::AnyModel;
+use crate::spec::Reason;
 
 /// The check of one model.
 #[derive(Clone, Copy, Debug)]
@@ -52,30 +54,36 @@ impl Rule {
     }
 }
 
-/// Why Maelstrom's checker would pass a history in which ours found a violation with this signature. `None` if it would
-/// not, or if we cannot tell.
-pub fn overlooked_by_maelstrom(
-    model: AnyModel,
-    recording: &Recording,
-    signature: &str,
-) -> Option<&'static str> {
-    match (model, model.name()) {
-        (_, "eventual-set") => {
+/// The kind of a history's violation.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub enum Flaw {
+    /// The reason that the model of an object gives.
+    Object(Reason),
+    /// An anomaly among transactions.
+    Anomaly(AnomalyKind),
+}
+
+/// Why Maelstrom's checker would pass a history in which ours found this flaw. `None` if it would not, or if we cannot
+/// tell.
+pub fn overlooked_by_maelstrom(model: AnyModel, recording: &Recording, flaw: &Flaw) -> Option<&'static str> {
+    match (model, model.name(), flaw) {
+        (_, "eventual-set", _) => {
             let set = SetStatistics::of(recording);
             (set.lost == 0 && !set.stable_latencies.is_empty()).then_some(
                 "Maelstrom would pass this: it looks only for elements that the very last read lacks",
             )
         }
-        (_, "rw-register") if signature == "isolation/G0" => {
+        (_, "rw-register", Flaw::Anomaly(AnomalyKind::G0)) => {
             Some("Maelstrom would pass this anomaly: it finds no G0 among registers")
         }
-        (_, "rw-register") if signature == "isolation/garbage read" => Some(
+        (_, "rw-register", Flaw::Anomaly(AnomalyKind::GarbageRead)) => Some(
             "Maelstrom would pass this anomaly: it allows values that nobody wrote. A missing key must read null",
         ),
-        (_, "kafka") if signature == "kafka/send/unseen" => {
+        (_, "kafka", Flaw::Object(reason)) if reason.kind == kafka::UNSEEN => {
             Some("Maelstrom may pass this: its final polls can ask for the wrong keys")
         }
-        (AnyModel::Object(model), "cas-register") => {
+        (AnyModel::Object(model), "cas-register", _) => {
             let judged = model.judge(&without_refusals(recording), Budget::default()).ok()?;
             (judged.verdict == Verdict::Ok)
                 .then_some("Maelstrom would pass this: it does not check whether errors 20 and 22 are true")

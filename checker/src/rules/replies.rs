@@ -11,7 +11,7 @@ use crate::judge::Verdict;
 /// Maelstrom records the whole reply, with the payload in the field `echo`.
 pub(super) fn judge_echoes(_: &Recording, exchanges: &[Exchange<'_>]) -> Result<Verdict, FormatError> {
     for echo in exchanges {
-        echo.require("echo")?;
+        echo.require(&["echo"])?;
         let sent = &echo.call.value;
         match echo.answer() {
             Some(answer) if answer == sent || answer.get("echo") == Some(sent) => {}
@@ -30,7 +30,7 @@ pub(super) fn judge_echoes(_: &Recording, exchanges: &[Exchange<'_>]) -> Result<
 pub(super) fn judge_ids(_: &Recording, exchanges: &[Exchange<'_>]) -> Result<Verdict, FormatError> {
     let mut owners = BTreeMap::new();
     for request in exchanges {
-        request.require("generate")?;
+        request.require(&["generate"])?;
         let Some(id) = request.answer() else { continue };
         if let Some(first) = owners.insert(id.to_string(), request) {
             let claim = format!("returned {}, and so did {}", short(id), first.named());

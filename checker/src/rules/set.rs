@@ -81,7 +81,7 @@ pub(super) fn judge(recording: &Recording, all: &[Exchange<'_>]) -> Result<Verdi
 
 pub(super) fn gap(all: &[Exchange<'_>]) -> Option<&'static str> {
     let is_empty = answered_reads(all).next_back().is_none_or(|last| items(last).is_empty());
-    is_empty.then_some("no final read shows an element")
+    is_empty.then_some(eventual_set::NO_STABLE_ELEMENT)
 }
 
 /// The fates of a set's elements, as `set-full` in Jepsen's `checker.clj` counts them.

@@ -4,7 +4,7 @@
 //! cannot be linearized ends the run.
 
 use std::cell::RefCell;
-use std::fmt::Debug;
+use std::fmt::{Debug, Display};
 use std::rc::Rc;
 
 use checker::isolation::{Anomaly, AnomalyKind, Level, Transaction, lists, registers};
@@ -252,14 +252,21 @@ fn isolation_finding<A: Debug>(
         let blame = Blame::of_anomaly(level.name(), anomaly, index);
         timeline.blame(blame);
     });
-    // The evidence is the anomaly's explanation, one clause per line, followed by the transactions involved.
+    anomaly_finding(anomaly, level, |number| line(number, &transactions[number as usize]))
+}
+
+/// The evidence is the anomaly's explanation, one clause per line, followed by a `line` for each of its transactions.
+pub(crate) fn anomaly_finding(
+    anomaly: &Anomaly,
+    level: impl Display,
+    line: impl Fn(u32) -> String,
+) -> Finding {
     let sentences = anomaly.sentence.split("; ").map(str::to_owned);
-    let lines = anomaly.transactions.iter().map(|number| line(*number, &transactions[*number as usize]));
     let (kind, among) = (anomaly.kind, anomaly.transactions.len());
     Finding {
         check: level.to_string(),
         message: format!("{kind} among {among} transactions, which {level} forbids"),
-        evidence: sentences.chain(lines).collect(),
+        evidence: sentences.chain(anomaly.transactions.iter().copied().map(line)).collect(),
         signature: format!("isolation/{kind}"),
     }
 }

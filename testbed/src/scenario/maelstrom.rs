@@ -26,7 +26,7 @@ section! {
         "messages-per-operation" messages_per_operation: Option<RandomizableField<Multiplier>>,
         /// The median time until an element shows in all reads must stay below this. Off by default.
         "median-latency" median_latency: Option<RandomizableField<Duration>>,
-        /// The longest such time must stay below this. Off by default.
+        /// The longest time until an element shows in all reads must stay below this. Off by default.
         "max-latency" max_latency: Option<RandomizableField<Duration>>,
     }
 }

@@ -6,7 +6,7 @@ use serde_json::Value;
 use testbed::checker::Verdict;
 use testbed::checker::formats::{FormatError, Kind, Recording};
 use testbed::checker::models::AnyModel;
-use testbed::checker::rules::overlooked_by_maelstrom;
+use testbed::checker::rules::{Flaw, overlooked_by_maelstrom};
 
 use super::HistoryVerdict;
 use super::object::is_set;
@@ -132,5 +132,5 @@ pub(super) fn maelstrom_hint(recording: &Recording, judgement: &HistoryVerdict) 
     let HistoryVerdict::Object(result) = judgement else { return None };
     let Verdict::Violation(violation) = &result.judged.verdict else { return None };
     let model = result.model.is_rule().then_some(AnyModel::Object(result.model))?;
-    overlooked_by_maelstrom(model, recording, &violation.signature()).map(str::to_owned)
+    overlooked_by_maelstrom(model, recording, &Flaw::Object(violation.reason.clone())).map(str::to_owned)
 }

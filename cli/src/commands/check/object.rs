@@ -51,7 +51,7 @@ impl ConsistencyResult {
             }
         };
         let JudgedSets { judged, has_stable_elements, .. } = eventual_set::judge(recording)?;
-        let missing_evidence = (!has_stable_elements).then_some("no final read shows an element");
+        let missing_evidence = (!has_stable_elements).then_some(eventual_set::NO_STABLE_ELEMENT);
         Ok(Self { model, promise: EVENTUAL.to_owned(), judged, missing_evidence })
     }
 

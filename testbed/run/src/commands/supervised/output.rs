@@ -14,12 +14,12 @@ use crate::hash::mix_bytes;
 use crate::limit::{Exceeded, GuestResource};
 use crate::report::{Finding, lasting};
 use crate::spec::OutputPatterns;
+use crate::words::shown;
 
 /// The output of one machine in a whole run.
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;
 /// How many of a machine's last lines a finding shows, and how much of each.
 const LAST_LINES: usize = 12;
-const SHOWN_CHARACTERS_MAX: usize = 300;
 
 /// Checks a pattern for a node's output.
 ///
@@ -115,12 +115,6 @@ impl OutputLog {
             node.follow(led, None);
         }
     }
-}
-
-/// A line without control characters, and cut to a length that can be read.
-pub(super) fn shown(line: &str) -> String {
-    let start = line.chars().take(SHOWN_CHARACTERS_MAX).map(|c| if c.is_control() { ' ' } else { c });
-    start.chain(line.chars().nth(SHOWN_CHARACTERS_MAX).map(|_| '…')).collect::<String>().trim_end().to_owned()
 }
 
 impl CommandRun {

@@ -17,10 +17,10 @@ use serde_json::{Map, Value, json};
 use super::network::{Message, Network, STARTER};
 use super::queue::Queue;
 use crate::commands::supervised::machine::GuestProcess;
-use crate::commands::supervised::output::shown;
 use crate::commands::supervised::{CommandRun, EarlyEnd};
 use crate::report::Finding;
 use crate::spec::MaelstromWorkload;
+use crate::words::shown;
 
 const LINE_BYTES_MAX: usize = 64 << 20;
 /// A node has 10 s to answer a greeting. They are counted in steps, so a pause of the node uses up only one.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use checker::Budget;
-use checker::rules::{OutcomeCounts, SetStatistics, overlooked_by_maelstrom};
+use checker::rules::{Flaw, OutcomeCounts, SetStatistics, overlooked_by_maelstrom};
 use timeline::Recorder;
 
 use crate::commands::supervised::CommandRun;
@@ -25,18 +25,17 @@ pub(super) fn judge(run: &CommandRun, budget: Budget, recorder: &Recorder) -> Ve
     let (maelstrom, mut figures) =
         (run.maelstrom(), report(run).expect("the run speaks Maelstrom's protocol"));
     let (model, history) = (maelstrom.workload.model(), &figures.history);
-    let mut verdict = match maelstrom.busy_clients.get() {
+    let (mut verdict, flaw) = match maelstrom.busy_clients.get() {
         0 => judge_recording(history, (model, &maelstrom.settings.levels), budget, recorder),
         // An ordinary read would pass for a final one.
-        _ => Verdict::Inconclusive { what: "the run ended before its clients did".to_owned() },
+        _ => (Verdict::Inconclusive { what: "the run ended before its clients did".to_owned() }, None),
     };
     let last_failure =
         || run.client_failure.borrow().as_ref().map(|reason| format!("the last failure: {reason}"));
-    if let Verdict::Violation(finding) = &mut verdict {
-        finding.evidence.extend(last_failure().filter(|_| finding.signature.ends_with("/refused")));
-        finding
-            .evidence
-            .extend(overlooked_by_maelstrom(model, history, &finding.signature).map(str::to_owned));
+    if let (Verdict::Violation(finding), Some(flaw)) = (&mut verdict, flaw) {
+        let is_refusal = matches!(&flaw, Flaw::Object(reason) if reason.kind == "refused");
+        finding.evidence.extend(last_failure().filter(|_| is_refusal));
+        finding.evidence.extend(overlooked_by_maelstrom(model, history, &flaw).map(str::to_owned));
     }
     figures.workload_verdict = Some(verdict.clone());
     if maelstrom.busy_clients.get() == 0 && !matches!(verdict, Verdict::Violation(_)) {

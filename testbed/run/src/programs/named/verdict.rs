@@ -1,0 +1,91 @@
+//! Judges a recording by a model of `seedbed check`.
+
+use checker::Budget;
+use checker::formats::{FormatError, Kind, Record, Recording};
+use checker::isolation::{IsolationLevel, Question};
+use checker::models::{AnyModel, Model, TransactionModel};
+use checker::rules::Flaw;
+use timeline::{Blame, Recorder};
+
+use crate::judge::{anomaly_finding, violation_finding};
+use crate::report::Verdict;
+use crate::words::shown;
+
+/// A verdict, with the checker's own account of a violation.
+type Judgement = (Verdict, Option<Flaw>);
+
+/// Judges the history of a run. Transactions must keep each of `levels`, or else their model's own.
+pub(crate) fn judge_recording(
+    recording: &Recording,
+    (model, levels): (AnyModel, &[IsolationLevel]),
+    budget: Budget,
+    recorder: &Recorder,
+) -> Judgement {
+    let judged = match model {
+        AnyModel::Object(model) => judge_object(recording, model, budget, recorder),
+        AnyModel::Transactions(model) => {
+            let own = [model.level.into()];
+            let levels = if levels.is_empty() { &own } else { levels };
+            let mut verdicts =
+                levels.iter().map(|level| judge_level(recording, model, *level, budget, recorder));
+            verdicts
+                .find(|verdict| !matches!(verdict, Ok((Verdict::Ok, _))))
+                .unwrap_or(Ok((Verdict::Ok, None)))
+        }
+    };
+    judged.unwrap_or_else(|error| {
+        inconclusive(format!("the history does not fit the model {}: {error}", model.name()))
+    })
+}
+
+fn inconclusive(what: impl ToString) -> Judgement {
+    (Verdict::Inconclusive { what: what.to_string() }, None)
+}
+
+fn judge_object(
+    recording: &Recording,
+    model: &Model,
+    budget: Budget,
+    recorder: &Recorder,
+) -> Result<Judgement, FormatError> {
+    Ok(match model.judge(recording, budget)?.verdict {
+        checker::Verdict::Violation(violation) => (
+            Verdict::Violation(violation_finding(&violation, recorder)),
+            Some(Flaw::Object(violation.reason.clone())),
+        ),
+        checker::Verdict::Unknown(exhausted) => inconclusive(exhausted),
+        checker::Verdict::Ok => model.missing_evidence(recording).map_or((Verdict::Ok, None), inconclusive),
+    })
+}
+
+fn judge_level(
+    recording: &Recording,
+    model: &TransactionModel,
+    level: IsolationLevel,
+    budget: Budget,
+    recorder: &Recorder,
+) -> Result<Judgement, FormatError> {
+    let mut question = Question::within(budget);
+    question.level = Some(level);
+    let decided = model.answer(recording, question)?;
+    let Some(anomaly) = decided.decision.violation(level) else {
+        let exhausted = decided.decision.exhausted.filter(|_| decided.decision.satisfies(level).is_none());
+        return Ok(exhausted.map_or((Verdict::Ok, None), inconclusive));
+    };
+    // Lines count the events from 1.
+    let split = |number: u32| recording.records().split_at(decided.judged.lines[number as usize] - 1);
+    let index = |number| split(number).0.iter().filter(|record| record.kind == Kind::Invoke).count();
+    recorder.with(|timeline| timeline.blame(Blame::of_anomaly(level.name(), anomaly, index)));
+    let line = |number: u32| {
+        let later = split(number).1;
+        let Record { process, time, value, .. } = &later[0];
+        let end = later[1..].iter().find(|record| record.process == *process);
+        let (ending, actions) = match end {
+            Some(end) if end.kind == Kind::Ok => (format!("committed at {}", end.time), &end.value),
+            Some(end) if end.kind == Kind::Fail => (format!("aborted at {}", end.time), value),
+            _ => ("never returned".to_owned(), value),
+        };
+        format!("T{number} of c{process}, began at {time}, {ending}: {}", shown(&actions.to_string()))
+    };
+    Ok((Verdict::Violation(anomaly_finding(anomaly, level, line)), Some(Flaw::Anomaly(anomaly.kind))))
+}
