@@ -235,3 +235,11 @@ fn flags_become_a_scenario_and_odd_ones_get_a_word() {
     let unread = "-w broadcast --bin starter/node.py --rate 0 --time-limit 1";
     assert!(test(&dir, unread).exits(2).out.contains("no final read shows an element"));
 }
+
+#[test]
+fn final_polls_reach_all_logs_of_a_node_that_reads_them_one_by_one() {
+    let Some(dir) = dir("maelstrom-many-logs", &[]) else { return };
+    let flags =
+        "--node-count 1 --concurrency 16 --rate 60 --time-limit 4 --latency 60 --max-writes-per-key 1";
+    test(&dir, &format!("-w kafka --bin services.py kafka {flags}")).exits(0);
+}

@@ -15,8 +15,10 @@ const RESTART_EVERY: f64 = 30.0;
 /// One in this many operations chooses new keys to poll.
 const ASSIGN_EVERY: u32 = 64;
 const ASSIGNED_KEYS_MAX: usize = 3;
-/// The final polls end after this time, and pause after one that brings nothing.
-const CATCH_UP_MAX: Duration = Duration::from_secs(10);
+/// A final poll asks for this many keys. A node may read each message from a service, and would time out on all keys.
+const CATCH_UP_KEYS: usize = 16;
+/// A client gives up once its final polls have brought nothing for this time in all. It pauses after each such poll.
+const CATCH_UP_PATIENCE: Duration = Duration::from_secs(10);
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(200);
 
 pub(super) struct Consumer {
@@ -118,21 +120,27 @@ impl Consumer {
 
     /// Polls every log from its start, up to its last acknowledged message.
     pub(super) async fn catch_up(mut self, client: &mut Client<'_>) {
-        let (run, ends) = (client.run, client.run.maelstrom().generator.borrow().log_ends.clone());
-        let is_behind =
-            |own: &Self| ends.iter().any(|(key, end)| own.offsets.get(key).is_none_or(|next| next <= end));
-        let deadline = run.now() + CATCH_UP_MAX;
+        let run = client.run;
+        let ends = Vec::from_iter(run.maelstrom().generator.borrow().log_ends.clone());
+        let mut fruitless = Duration::ZERO;
         self.restart(client);
-        while is_behind(&self) && run.now() < deadline {
-            if self.offsets.is_empty() {
-                client.begin("assign", Value::Null, ends.keys().map(String::as_str).collect());
-                self.offsets = ends.keys().map(|key| (key.clone(), 0)).collect();
-                self.end(client, Ok(Value::Null), true);
-            }
-            let before = self.offsets.clone();
-            self.poll(client).await;
-            if self.offsets <= before {
-                sleep(CATCH_UP_PAUSE).await;
+        for ends in ends.chunks(CATCH_UP_KEYS) {
+            self.offsets.clear();
+            while ends.iter().any(|(key, end)| self.offsets.get(key).is_none_or(|next| next <= end)) {
+                if self.offsets.is_empty() {
+                    client.begin("assign", Value::Null, ends.iter().map(|(key, _)| key.as_str()).collect());
+                    self.offsets = ends.iter().map(|(key, _)| (key.clone(), 0)).collect();
+                    self.end(client, Ok(Value::Null), true);
+                }
+                let (began, before) = (run.now(), self.offsets.clone());
+                self.poll(client).await;
+                if self.offsets <= before {
+                    sleep(CATCH_UP_PAUSE).await;
+                    fruitless += run.now().since(began);
+                }
+                if fruitless >= CATCH_UP_PATIENCE {
+                    return;
+                }
             }
         }
     }
