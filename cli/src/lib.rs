@@ -46,6 +46,9 @@ use term::Terminal;
 /// body of a program's `main`.
 pub fn main(guests: Vec<Protocol>) -> ExitCode {
     registry::invite(guests);
+    if testbed::sweep::isolated::is_child() {
+        return limits::serve_isolated_run();
+    }
     let exit = run();
     // This must not depend on parsing, because a usage error has another code too.
     let is_maelstrom = std::env::args_os().nth(1).is_some_and(|command| command == "maelstrom");

@@ -1,5 +1,6 @@
 //! Time and memory limits for one run.
 
+use std::process::ExitCode;
 use std::time::Duration;
 
 use testbed::Exceeded;
@@ -58,6 +59,12 @@ impl Limits {
             most.filter(|most| holds > *most).map(Exceeded::Memory)
         }
     }
+}
+
+/// Carries out the one run for which a sweep has started this process.
+pub(crate) fn serve_isolated_run() -> ExitCode {
+    let served = testbed::sweep::isolated::serve(|time, memory| Limits { time, memory, jobs: 1 }.watch());
+    served.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
 #[cfg(test)]

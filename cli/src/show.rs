@@ -101,8 +101,11 @@ pub(crate) fn report(
     let world = &spec.world;
     let bug = report.bug.map_or(String::new(), |bug| format!(", with the bug {bug} planted"));
     line("scenario", format!("{}, seed {}{bug}", report.scenario, report.seed));
-    let engine = if spec.system.commands.is_some() { String::new() } else { format!(" on {}", spec.engine) };
-    let (nodes, clients) = (counted(world.nodes.into(), "node"), counted(world.clients.into(), "client"));
+    let program = testbed::registry::summary(&spec.system);
+    let has_engine = spec.system.commands.is_none() && program.is_none();
+    let engine = if has_engine { format!(" on {}", spec.engine) } else { String::new() };
+    let clients = if program.is_none_or(|program| program.has_clients) { world.clients } else { 0 };
+    let (nodes, clients) = (counted(world.nodes.into(), "node"), counted(clients.into(), "client"));
     line("cluster", format!("{nodes} of {}{engine}, {clients}", spec.system));
     line("verdict", verdict(&report.verdict, out, term));
     let simulated = Duration::from_nanos(report.simulated.0);

@@ -73,6 +73,17 @@ fn new_command_refuses_existing_folders_and_invalid_arguments() {
 }
 
 #[test]
+fn new_crate_in_a_workspace_prints_the_profile_that_it_cannot_have() {
+    let dir = TestDir::new("new-in-workspace");
+    dir.write("Cargo.toml", "[workspace]\n");
+    let printed = dir.line("new mine --program").exits(0).out;
+    assert!(
+        printed.contains("[profile.dev]") && !dir.read("mine/Cargo.toml").contains("[profile"),
+        "{printed}"
+    );
+}
+
+#[test]
 fn new_crate_can_depend_on_seedbed_by_path_or_git_url() {
     let dir = TestDir::new("sources");
     let manifest = |name: &str, source: &str| {

@@ -76,3 +76,22 @@ fn sharded_sweep_from_before_the_field_idle_opens() {
     let status = TestDir::new("verdicts-old").run(&["sweep", "status", &folder, "--json"]).exits(0).json();
     assert_eq!(json!([status["done"], status["runs"], status["damaged"]]), json!([1, 2, []]));
 }
+
+#[test]
+fn isolated_sweep_gives_the_same_results_and_replays() {
+    let dir = TestDir::new("isolated-sweep");
+    let sweep = |flags: &str| {
+        let out = dir
+            .line(&format!("sweep quickstart --seeds 0..3 --set check.liveness.operations=1000000 {flags}"))
+            .exits(1)
+            .out;
+        out.lines().find(|line| line.contains("digest")).expect("the summary has a digest").to_owned()
+    };
+    assert_eq!(sweep("--isolate --out isolated"), sweep("--out shared"));
+    let replays = std::fs::read_dir(dir.0.join("isolated")).expect("the sweep has made the folder").flatten();
+    let name = replays
+        .map(|it| it.file_name().to_string_lossy().into_owned())
+        .find(|name| name.starts_with("quickstart-"));
+    let name = name.expect("the sweep has saved a replay");
+    assert_eq!(dir.read(&format!("isolated/{name}")), dir.read(&format!("shared/{name}")));
+}

@@ -18,12 +18,15 @@
 //! | Feature | Default | Adds |
 //! |---|---|---|
 //! | `built-in` | yes | the built-in protocols and engines, and the cluster that runs a protocol of your own |
+//! | `commands` | yes | `Testbed::command`, and scenarios with `cluster.command` |
 //! | `explore` | yes | `testbed::explore`, the model checker; enables `built-in` |
 //! | `saved-sweeps` | yes | `testbed::sweep::saved`, the files of sweeps |
 //! | `stateright` | yes | `checker::FromSequential`, for models that were written for stateright |
 //! | `storage` | yes | `storage`, the engines as a library |
 //! | `cli` | no | `cli`, all commands; enables all of the above except `storage` |
 //! | `tokio` | no | `Testbed::on_tokio`, and tokio's I/O traits |
+//! | `hyper` | no | `net::Connector`, for the clients of hyper and tonic; enables `tokio` |
+//! | `tonic` | no | tonic's servers accept simulated connections; enables `hyper` |
 //!
 //! # Test a program
 //!
@@ -228,9 +231,10 @@ mod trial;
 
 pub use macros::test;
 pub use program::{
-    Aborted, JoinHandle, Node, OperatorRequest, chance, collections, fs, io, net, sometimes, spawn, time,
+    Aborted, JoinHandle, Node, OperatorRequest, chance, collections, fs, intercept_std, io, net, sometimes,
+    spawn, spawn_blocking, time, yield_now,
 };
-pub use testbed::programs::{Client, Failure, NamedClient, Testbed};
+pub use testbed::programs::{Client, Failure, NamedClient, PropertyResult, States, Testbed};
 
 pub use crate::trial::Trial;
 
@@ -242,3 +246,20 @@ pub use cli;
 #[cfg(doctest)]
 #[doc = include_str!("../../docs/programs.md")]
 struct ManualDoctests;
+
+#[cfg(doctest)]
+#[doc = include_str!("../../docs/properties.md")]
+struct PropertiesDoctests;
+
+/// A binary that is no test keeps the C library's functions, even if its code has a `#[seedbed::test]`.
+///
+/// ```standalone_crate
+/// #[seedbed::test]
+/// fn unused(_: &mut seedbed::Testbed) {}
+///
+/// fn main() {
+///     assert!(!program::intercept::is_linked());
+/// }
+/// ```
+#[cfg(doctest)]
+struct ProductionDoctest;

@@ -16,7 +16,7 @@ use testbed::shrink::{Effort, Shared, ShrunkRun, Workers, shrink_spec};
 use testbed::sweep::{Sweep, Tally, Work};
 use testbed::timeline::Keep;
 use testbed::view::page;
-use testbed::{Seed, Verdict, registry};
+use testbed::{RunContext, Seed, Verdict, registry, run_spec};
 
 /// The environment variable that names a replay. The test that saved the replay runs it instead of its seeds.
 const REPLAY: &str = "SEEDBED_REPLAY";
@@ -34,6 +34,8 @@ pub struct Trial {
     /// Fields of the workload.
     workload: Vec<String>,
     shrink_for: Duration,
+    is_strict: bool,
+    allowed: Vec<PathBuf>,
 }
 
 impl Trial {
@@ -47,6 +49,8 @@ impl Trial {
             set: Vec::new(),
             workload: Vec::new(),
             shrink_for: Duration::from_secs(10),
+            is_strict: false,
+            allowed: Vec::new(),
         }
     }
 
@@ -99,6 +103,23 @@ impl Trial {
         self.set(format!("check.history={level}"))
     }
 
+    /// Sets the model that the clients' operations must satisfy, as in `"sequential"`. The default is `"linearizable"`.
+    pub fn consistency(self, model: &str) -> Self {
+        self.isolation(model)
+    }
+
+    /// Sets whether a real file, socket or thread fails the test: see [`Testbed::strict`].
+    pub fn strict(mut self, is_strict: bool) -> Self {
+        self.is_strict = is_strict;
+        self
+    }
+
+    /// Lets programs use a real file or folder, such as a fixture. The path is relative to the package's folder.
+    pub fn allow(mut self, path: impl Into<PathBuf>) -> Self {
+        self.allowed.push(path.into());
+        self
+    }
+
     fn workload(mut self, field: String) -> Self {
         self.workload.push(field);
         self
@@ -134,10 +155,17 @@ impl Trial {
     ///
     /// # Panics
     /// If a seed fails; the message gives the reason and the command to rerun it. Also if the settings are invalid, no
-    /// seed had an answered operation, or a required situation was not reached.
+    /// client got an answer, or a required situation was not reached.
     #[track_caller]
     pub fn run(self, setup: impl Fn(&mut Testbed) + Send + Sync + 'static) {
-        let program = registry::program(self.name, "a test", setup);
+        let (is_strict, allowed) = (self.is_strict, self.allowed.clone());
+        let program = registry::program(self.name, "a test", move |bed| {
+            if is_strict {
+                bed.strict();
+            }
+            allowed.iter().for_each(|path| bed.allow(path));
+            setup(bed);
+        });
         self.run_protocol(program);
     }
 
@@ -164,11 +192,7 @@ impl Trial {
         };
         let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
         let tally = self.sweep(&scenario);
-        assert!(
-            !tally.is_silent(),
-            "no operation was answered in {} runs: a test in which nothing succeeds shows nothing",
-            tally.runs
-        );
+        self.require_evidence(&scenario, &tally);
         let asked = scenario.sometimes();
         let missed: Vec<_> = tally.missed(&asked).into_iter().map(|some| some.situation.as_str()).collect();
         assert!(
@@ -176,6 +200,26 @@ impl Trial {
             "not reached as often as asked in {} runs: {}",
             tally.runs,
             missed.join(", ")
+        );
+    }
+
+    /// Panics if the runs show nothing, although none has failed.
+    #[track_caller]
+    fn require_evidence(&self, scenario: &Scenario, tally: &Tally) {
+        let Some(seed) = self.seeds.clone().next().map(Seed) else { return };
+        let spec = scenario.spec(seed, None).expect("the sweep has planned this seed");
+        let setup = registry::summary(&spec.system);
+        if let Some(setup) = setup.as_ref().filter(|setup| setup.has_properties || setup.command.is_some()) {
+            let verdict = || run_spec(&spec, RunContext::default()).report.verdict;
+            assert!(tally.ok > 0, "no run reached a verdict; seed {seed} is {}", verdict());
+            if !setup.has_clients {
+                return;
+            }
+        }
+        assert!(
+            !tally.is_silent(),
+            "no operation was answered in {} runs: a test in which nothing succeeds shows nothing",
+            tally.runs
         );
     }
 

@@ -2,11 +2,19 @@
 //!
 //! All tests share one process, and so one registry. Each test must register its programs under names of its own.
 
+mod blocking;
+mod commands;
+mod conformance;
 mod examples;
+mod failures;
+mod isolated;
+mod leaks;
+mod logs;
 mod on_tokio;
 mod one_value;
 mod points;
 mod programs;
+mod properties;
 mod short_raft;
 mod templates;
 mod versions;

@@ -171,14 +171,45 @@ fn panic_in_a_tokio_task_fails_the_test() {
     );
 }
 
+/// Dropping the task that holds the sender wakes the receiver's task, and closes its connection.
 #[test]
-fn calling_spawn_blocking_fails_the_simulated_test() {
-    let why = failure_message("on_tokio::leaves", |bed| {
+fn failed_assertion_is_reported_although_other_tasks_hold_channels_and_sockets() {
+    let why = failure_message("on_tokio::first-panic", |bed| {
         bed.on_tokio();
-        bed.servers(async |_| tokio::task::spawn_blocking(|| ()).await);
-        bed.requests(async |_, _| Ok(Ret::Value(None)));
+        bed.servers(async |node| {
+            let _listener = TcpListener::bind("0.0.0.0:80").await?;
+            for _ in 0..20 {
+                let ((sender, mut receiver), connection) =
+                    (mpsc::channel::<()>(1), TcpStream::connect("n1:80").await?);
+                tokio::spawn(async move { receiver.recv().await });
+                tokio::spawn(async move { (std::future::pending::<()>().await, sender, connection) });
+            }
+            sleep(Duration::from_millis(500)).await;
+            assert!(node.number() != 2, "the first cause");
+            io::Result::Ok(())
+        });
     });
-    assert!(why.contains("spawn_blocking"), "{why}");
+    assert!(why.starts_with("seed 0 fails\n  n2 at") && why.contains("the first cause"), "{why}");
+}
+
+#[seedbed::test(faults = "none", seeds = 0..1)]
+fn task_may_catch_its_own_panic(bed: &mut Testbed) {
+    bed.on_tokio();
+    bed.servers(async |node| {
+        assert!(std::panic::catch_unwind(|| panic!("caught")).is_err());
+        sleep(Duration::from_millis(1)).await;
+        node.publish(true);
+    });
+    crate::failures::require_completion(bed);
+}
+
+#[test]
+fn socket_of_tokio_gets_advice_that_a_user_can_follow() {
+    let why = failure_message("on_tokio::real-socket", |bed| {
+        bed.on_tokio();
+        bed.servers(async |_| tokio::net::TcpListener::bind("127.0.0.1:0").await.map(drop));
+    });
+    assert!(why.contains("Use `seedbed::net`") && !why.contains("enable_io"), "{why}");
 }
 
 /// A task that survived a crash would find its channel closed, which cannot happen in a real process.

@@ -271,5 +271,5 @@ fn nondeterminism_report_names_the_task_that_diverged() {
     let why = nondeterminism_message("programs::differs", 0);
     assert!(why.contains("send n2 > n3") && why.contains("last task to run: n2 task 1"), "{why}");
     let why = nondeterminism_message("programs::differs_unseen", 100);
-    assert!(why.contains("differ in bytes") && why.contains("HashMap"), "{why}");
+    assert!(why.contains("differ in bytes") && why.contains("HashMap") && why.contains("select!"), "{why}");
 }

@@ -82,6 +82,18 @@ impl<M> SimEnv<M> {
         state.trace(|state| format!("{} {}", state.address(self.owner.endpoint), text()));
     }
 
+    /// The world's time, which no clock fault affects.
+    #[inline]
+    pub fn world_time(&self) -> Time {
+        self.inner.kernel.state.borrow().now
+    }
+
+    /// Whether the world's own code is running. No clock can be read then. Only a callback, such as a trace sink or a
+    /// memory allocator, can see this.
+    pub fn is_world_busy(&self) -> bool {
+        self.inner.kernel.state.try_borrow().is_err()
+    }
+
     /// The endpoint's monotonic clock. It drifts, but ignores jumps and never goes back.
     pub fn steady(&self) -> Time {
         let state = self.inner.kernel.state.borrow();
@@ -151,6 +163,26 @@ enum SleepState {
     /// It is registered with the world until its deadline.
     Asleep(SlabTicket),
     Over,
+}
+
+impl Sleep {
+    /// Moves the end to a reading of the endpoint's [monotonic clock](SimEnv::steady). A finished sleep starts again.
+    pub fn reset(mut self: Pin<&mut Self>, deadline: impl Into<Time>) {
+        let this = &mut *self;
+        let (sleeper, deadline) = {
+            let state = &mut *this.kernel.state.borrow_mut();
+            let clock = &state.endpoints[this.owner.endpoint as usize].clock;
+            let deadline =
+                state.now + clock.wait_at_least(deadline.into().since(clock.read_steady(state.now)));
+            match std::mem::replace(&mut this.stage, SleepState::Awake) {
+                SleepState::Asleep(ticket) => (state.sleepers.remove(ticket), deadline),
+                SleepState::Awake | SleepState::Over => (None, deadline),
+            }
+        };
+        this.deadline = deadline;
+        // The task that waits must poll again, or the new deadline would never be queued.
+        sleeper.into_iter().for_each(|sleeper| sleeper.waker.wake());
+    }
 }
 
 impl Future for Sleep {

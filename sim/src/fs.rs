@@ -9,8 +9,9 @@ mod file;
 
 use std::cell::Cell;
 use std::future::{pending, poll_fn};
+use std::pin::pin;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::{Context, Poll, Waker};
 
 use contract::{Address, DirLock, File, Fs, FsError, Holder, OpenMode};
 
@@ -182,7 +183,8 @@ impl SimFs {
             };
             format!("disk {node} {access:?} {path} at {offset}, {bytes} bytes, {until}")
         });
-        let waits = stalled || !matches!(due, CompletionTime::At(done, _) if done <= state.now);
+        let is_due = !stalled && matches!(due, CompletionTime::At(done, _) if done <= state.now);
+        let waits = !is_due && !self.kernel.is_disk_instant.get();
         state.show(|state| Sight::Disk {
             node: state.address(node),
             access,
@@ -213,6 +215,15 @@ impl SimFs {
 }
 
 impl SimFs {
+    /// Completes file operations without waiting for the device, for a caller that cannot wait. They still meet the
+    /// disk's errors. Returns `None` if the work waits for something else, or the node is down.
+    pub fn at_once<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        let before = self.kernel.is_disk_instant.replace(true);
+        let polled = pin!(work).poll(&mut Context::from_waker(Waker::noop()));
+        self.kernel.is_disk_instant.set(before);
+        if let Poll::Ready(result) = polled { Some(result) } else { None }
+    }
+
     /// Whether a path is a directory.
     pub fn is_directory(&self, path: &str) -> bool {
         self.with(|state, node| state.disks[node].tree.is_directory(normalize(path)))

@@ -149,6 +149,8 @@ pub(crate) struct Kernel {
     pub(crate) tasks: TaskExecutor,
     /// Mirrors `KernelState::break_point.is_some()`, because every event checks it.
     pub(crate) holding: Cell<bool>,
+    /// See [`SimFs::at_once`](crate::SimFs::at_once).
+    pub(crate) is_disk_instant: Cell<bool>,
 }
 
 impl Kernel {
@@ -191,7 +193,12 @@ impl Kernel {
         if let Some(machine) = settings.machine {
             state.install_machine(machine);
         }
-        Self { state: RefCell::new(state), tasks: TaskExecutor::default(), holding: Cell::new(false) }
+        Self {
+            state: RefCell::new(state),
+            tasks: TaskExecutor::default(),
+            holding: Cell::new(false),
+            is_disk_instant: Cell::new(false),
+        }
     }
 
     pub(crate) fn is_alive(&self, incarnation: Incarnation) -> bool {

@@ -202,7 +202,7 @@ pub use network::PartitionId;
 pub use network::blocks::Blocking;
 pub use platter::Platter;
 pub use stats::{CrashReport, DiskActivity, WorldStats};
-pub use tap::{Inspector, Sight, Tap};
+pub use tap::{Describer, Inspector, Sight, Tap};
 pub use world::{Event, World};
 
 /// Deprecated name of [`CrashStates`].

@@ -19,12 +19,15 @@ pub type Tap = Box<dyn FnMut(Time, Sight<'_>)>;
 /// A callback that receives the time, the sender and the content of each message.
 pub type Inspector<M> = Box<dyn Fn(Time, Address, &M)>;
 
+/// A function that turns a message into the text that a tap sees.
+pub type Describer<M> = Box<dyn Fn(&M) -> Rc<dyn Display>>;
+
 /// How many copies of recent messages are kept at hand.
 const CACHE_SLOTS: usize = 256;
 
 /// Copies messages for later formatting. Equal messages, such as those of a broadcast, share one copy.
 pub(crate) struct MessageCache<M> {
-    copy: fn(&M) -> Rc<dyn Display>,
+    copy: Describer<M>,
     /// Recent copies with their hashes, indexed by the hash's low bits.
     recent: Vec<Option<(u64, Rc<dyn Display>)>>,
     inspector: Option<Inspector<M>>,
@@ -80,7 +83,7 @@ impl<M> World<M> {
         M: Clone + Display + 'static,
     {
         self.inner.message_cache.replace(Some(MessageCache {
-            copy: |message| Rc::new(message.clone()),
+            copy: Box::new(|message| Rc::new(message.clone())),
             recent: vec![None; CACHE_SLOTS],
             inspector: None,
         }));
@@ -92,6 +95,14 @@ impl<M> World<M> {
     pub fn inspect_sent(&self, inspector: Inspector<M>) {
         if let Some(cache) = &mut *self.inner.message_cache.borrow_mut() {
             cache.inspector = Some(inspector);
+        }
+    }
+
+    /// Replaces the text of messages for the tap, but not for the trace. Does nothing without a tap. The describer must
+    /// not use the world.
+    pub fn describe_sent(&self, describer: Describer<M>) {
+        if let Some(cache) = &mut *self.inner.message_cache.borrow_mut() {
+            cache.copy = describer;
         }
     }
 

@@ -19,7 +19,11 @@ const ATTEMPTS: usize = 8;
 /// Whether a sweep repeats the run at this seed index. A failure is always repeated, because it will be saved as a
 /// replay.
 pub fn is_due(index: u64, report: &Report) -> bool {
-    index.is_multiple_of(EVERY) || matches!(report.verdict, Verdict::Violation(_))
+    is_due_at(index, matches!(report.verdict, Verdict::Violation(_)))
+}
+
+pub(crate) fn is_due_at(index: u64, is_violation: bool) -> bool {
+    is_violation || index.is_multiple_of(EVERY)
 }
 
 /// Whether two runs of a spec were the same.

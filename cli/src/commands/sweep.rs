@@ -50,7 +50,7 @@ pub(super) struct SweepReport<'a> {
 /// Runs a sweep on this machine.
 pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem> {
     let work = config::apply(&mut args, term).and_then(|()| args.work.load());
-    let work = work.inspect_err(|problem| {
+    let mut work = work.inspect_err(|problem| {
         term.write(Terminal::people(args.output.json.is_some()), &annotations::of_problem(problem));
         // The sweep cannot start. Still overwrite the report files, so that CI does not show an earlier sweep's
         // results. Ignore a write error here, because `problem` is the error to report.
@@ -61,6 +61,10 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
             "the sweep needs --seeds <A..B>|--for <DURATION>",
             "add --seeds 0..1000, or set `seeds` in seedbed.toml",
         ));
+    }
+    if args.isolate {
+        let unknown = |_| Problem::refused("the path of this program is unknown", "leave out --isolate");
+        work.isolation = vec![std::env::current_exe().map_err(unknown)?.into()];
     }
     let mut store = SweepStore::new(ReplayFolder::open(args.out(), VERSION)?);
     prepare(&args.output)?;
@@ -124,6 +128,7 @@ fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> 
     let mut words = args.work.words(seeds);
     words.extend(option("for", time.map(format_duration)));
     words.extend(option("jobs", args.jobs));
+    words.extend(flag("isolate", args.isolate));
     words.extend(option(
         "max-failures",
         (most != MAX_FAILURES || args.max_failures.is_some()).then_some(most),

@@ -5,8 +5,10 @@ use proc_macro::{Delimiter, Group, Ident, Punct, Spacing, Span, TokenStream, Tok
 /// Turns a function that sets up a testbed into a test.
 ///
 /// `#[seedbed::test(nodes = 3, seeds = 0..200)]` calls the methods `nodes` and `seeds` of `seedbed::Trial` with these
-/// values, and then `run` with the function. A function without parameters must return a protocol, character is passed to
+/// values, and then `run` with the function. A function without parameters must return a protocol, which is passed to
 /// `run_protocol`.
+///
+/// It also calls `seedbed::intercept_std!` for the test binary.
 #[proc_macro_attribute]
 pub fn test(settings: TokenStream, function: TokenStream) -> TokenStream {
     let mut signature = function.clone().into_iter().skip_while(|token| token.to_string() != "fn").skip(1);
@@ -47,6 +49,12 @@ pub fn test(settings: TokenStream, function: TokenStream) -> TokenStream {
     let mut item: TokenStream = function[..attributes].iter().cloned().collect();
     item.extend(head);
     item.extend([TokenTree::from(Group::new(Delimiter::Brace, body))]);
+    // A library's own code is also compiled without `cfg(test)`, and must then keep the C library's functions.
+    item.extend(
+        "#[cfg(test)] ::seedbed::intercept_std!();"
+            .parse::<TokenStream>()
+            .expect("the generated code should tokenize"),
+    );
     item
 }
 

@@ -1,11 +1,13 @@
 //! Addresses: node 3 is `10.0.0.3` with host name `n3`, and client 2 is `10.1.0.2` with host name `c2`.
 
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr, SocketAddrV4};
 
 use contract::{Address, ClientId, NodeId};
 
 use crate::task::running;
+
+pub(crate) const NO_LOOPBACK: &str = "loopback needs the scenario key cluster.kernel = \"linux\"";
 
 const NODES: u8 = 0;
 const CLIENTS: u8 = 1;
@@ -48,6 +50,27 @@ impl ToAddr for SocketAddr {
     }
 }
 
+impl ToAddr for SocketAddrV4 {
+    fn to_addr(&self) -> io::Result<SocketAddr> {
+        Ok((*self).into())
+    }
+}
+
+/// The first address, because each machine has one.
+impl ToAddr for [SocketAddr] {
+    fn to_addr(&self) -> io::Result<SocketAddr> {
+        self.first()
+            .copied()
+            .ok_or_else(|| io::Error::new(io::ErrorKind::InvalidInput, "the list of addresses is empty"))
+    }
+}
+
+impl ToAddr for (String, u16) {
+    fn to_addr(&self) -> io::Result<SocketAddr> {
+        (self.0.as_str(), self.1).to_addr()
+    }
+}
+
 impl ToAddr for (IpAddr, u16) {
     fn to_addr(&self) -> io::Result<SocketAddr> {
         Ok((*self).into())
@@ -72,7 +95,10 @@ impl ToAddr for (&str, u16) {
         let has_loopback = || running().is_some_and(|node| node.0.env.behaves_as_linux());
         let localhost = (name == "localhost" && has_loopback()).then_some(Ipv4Addr::LOCALHOST.into());
         let ip = machine.map(ip_of).or(localhost).or_else(|| name.parse().ok()).ok_or_else(|| {
-            let message = format!("`{name}` is no machine: nodes are called n1, n2 …, clients c1, c2 …");
+            let message = match name {
+                "localhost" => NO_LOOPBACK.to_owned(),
+                _ => format!("`{name}` is no machine: nodes are called n1, n2 …, clients c1, c2 …"),
+            };
             io::Error::new(io::ErrorKind::InvalidInput, message)
         })?;
         Ok((ip, port).into())
@@ -101,6 +127,14 @@ impl<A: ToAddr + ?Sized> ToAddr for &A {
     fn to_addr(&self) -> io::Result<SocketAddr> {
         (**self).to_addr()
     }
+}
+
+/// Resolves a host and port, such as `n3:80`, like `tokio::net::lookup_host`.
+///
+/// # Errors
+/// If the value is not a valid machine name or address.
+pub async fn lookup_host(host: impl ToAddr) -> io::Result<std::iter::Once<SocketAddr>> {
+    host.to_addr().map(std::iter::once)
 }
 
 #[cfg(test)]

@@ -17,12 +17,16 @@
 //! A runner creates a [`Machine`] for each node and client, and delivers incoming packets to it.
 
 mod address;
+mod callback;
 pub mod collections;
 pub mod fs;
+mod watchdog;
 /// The traits of `futures::io`, for reading from and writing to connections.
 pub mod io {
     pub use futures::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 }
+mod helper_thread;
+pub mod intercept;
 mod local;
 mod machine;
 pub mod net;
@@ -31,15 +35,18 @@ mod on_tokio;
 mod operator;
 mod packet;
 mod points;
+mod reports;
 mod task;
 pub mod time;
 mod views;
 
 pub use address::{ToAddr, ip_of};
 pub use machine::{Machine, Node, Shared};
-pub use on_tokio::Runtime;
+pub use on_tokio::{Runtime, note_panic};
 pub use operator::OperatorRequest;
 pub use packet::{Packet, Part, Segment};
 pub use points::{Points, chance, sometimes};
-pub use task::{Aborted, JoinHandle, spawn, who_panicked, who_runs};
+pub use reports::{NodeReport, ReportListener, State};
+pub use task::{Aborted, JoinHandle, spawn, spawn_blocking, who_panicked, who_runs, yield_now};
 pub use views::Listener;
+pub use watchdog::WatchedRun;

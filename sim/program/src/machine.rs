@@ -6,6 +6,7 @@ use std::fmt;
 use std::future::Future;
 use std::net::IpAddr;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use contract::{Address, ClientId, Control, Env as _, NodeId, Seed, StreamId, Time, View};
 use rand::RngCore as _;
@@ -14,18 +15,24 @@ use sim::rng::{Keys, Purpose};
 use sim::{SimEnv, SimFs, World};
 
 use crate::address::ip_of;
+use crate::callback::CallbackSlot;
 use crate::fs::AppendLocks;
+use crate::fs::blocking::BlockingFiles;
+use crate::intercept::LeakListener;
 use crate::local::{ThreadBound, local};
 use crate::net::ports::PortTable;
 use crate::net::tcp::TcpStack;
 use crate::net::udp::DatagramInbox;
+use crate::net::unix::UnixNames;
 use crate::on_tokio::{MachineTasks, Runtime, SpawnQueue};
 use crate::operator::OperatorInbox;
 use crate::packet::Packet;
-use crate::points::InstalledFaultPoints;
+use crate::points::Points;
+use crate::reports::ReportListener;
 use crate::task::BoxedTask;
 use crate::task::within;
 use crate::views::{Listener, ReportedViews};
+use crate::watchdog::Activity;
 
 /// The state shared by all machines of a world.
 #[derive(Debug)]
@@ -38,7 +45,11 @@ pub struct Shared {
     /// How many connections there have been.
     connections: Cell<u32>,
     pub(crate) views: ReportedViews,
-    pub(crate) points: InstalledFaultPoints,
+    /// Without it, no fault point fires.
+    pub(crate) points: CallbackSlot<Rc<dyn Points>>,
+    pub(crate) reports: CallbackSlot<ReportListener>,
+    pub(crate) leaks: CallbackSlot<LeakListener>,
+    pub(crate) activity: Arc<Activity>,
     pub(crate) carried_out: RefCell<Vec<Control>>,
     /// The queue of new tasks, if tokio runs them.
     tokio: Option<Rc<SpawnQueue>>,
@@ -53,7 +64,7 @@ impl Shared {
     /// Creates the state for a world with `nodes` nodes and `clients` clients.
     pub fn new(seed: Seed, nodes: u16, clients: u16) -> Rc<Self> {
         let (starts, connections) = (RefCell::default(), Cell::new(0));
-        let (views, points) = (ReportedViews::default(), InstalledFaultPoints::default());
+        let (views, points) = Default::default();
         let keys = Cell::new(Keys::new(seed));
         Rc::new(Self {
             keys,
@@ -63,6 +74,9 @@ impl Shared {
             connections,
             views,
             points,
+            reports: CallbackSlot::default(),
+            leaks: CallbackSlot::default(),
+            activity: Arc::default(),
             carried_out: RefCell::default(),
             tokio: None,
         })
@@ -106,13 +120,15 @@ pub(crate) struct MachineState {
     pub(crate) address: Address,
     pub(crate) shared: Rc<Shared>,
     /// How often this endpoint was started before.
-    incarnation: u64,
+    pub(crate) incarnation: u64,
     generators: Cell<u64>,
     pub(crate) datagrams: RefCell<PortTable<Rc<RefCell<DatagramInbox>>>>,
     pub(crate) packet_listener: RefCell<Option<Rc<dyn Fn()>>>,
     /// The locks that serialise appends to each file.
     pub(crate) appending: RefCell<AppendLocks>,
     pub(crate) tcp: TcpStack,
+    pub(crate) unix_names: UnixNames,
+    pub(crate) blocking_files: BlockingFiles,
     /// `None` until the program waits for an operator.
     pub(crate) operator: RefCell<Option<OperatorInbox>>,
     pub(crate) tokio: Option<MachineTasks>,
@@ -173,6 +189,8 @@ impl Machine {
             packet_listener: RefCell::default(),
             appending: RefCell::default(),
             tcp: TcpStack::default(),
+            unix_names: UnixNames::default(),
+            blocking_files: BlockingFiles::default(),
             operator: RefCell::default(),
             tokio: shared.tokio.as_ref().map(MachineTasks::new),
             held: RefCell::default(),

@@ -1,7 +1,5 @@
 //! Fault points and coverage markers inside a program's code.
 
-use std::cell::RefCell;
-use std::fmt;
 use std::rc::Rc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -21,27 +19,11 @@ pub trait Points {
 /// Whether this process has run a simulation. Always false in a production server.
 static SIMULATES: AtomicBool = AtomicBool::new(false);
 
-/// The current `Points`. Without one, no point fires.
-#[derive(Default)]
-pub(crate) struct InstalledFaultPoints(RefCell<Option<Rc<dyn Points>>>);
-
-impl InstalledFaultPoints {
-    fn get(&self) -> Option<Rc<dyn Points>> {
-        self.0.borrow().clone()
-    }
-}
-
-impl fmt::Debug for InstalledFaultPoints {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Decider({})", self.get().is_some())
-    }
-}
-
 impl Shared {
     /// Sets the handler for fault points and situations.
     pub fn decide(&self, points: Option<Rc<dyn Points>>) {
         SIMULATES.store(true, Ordering::Relaxed);
-        *self.points.0.borrow_mut() = points;
+        self.points.set(points);
     }
 }
 

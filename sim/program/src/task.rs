@@ -27,7 +27,7 @@ pub(crate) fn current() -> Node {
 /// The machine of the task being polled, or `None` outside a program.
 pub(crate) fn running() -> Option<Node> {
     // Use `try_with`, because the thread-local may already be destroyed while the thread exits.
-    CURRENT.try_with(|node| node.borrow().clone()).ok().flatten()
+    CURRENT.try_with(|node| node.try_borrow().ok()?.clone()).ok().flatten()
 }
 
 /// The caller's machine, if the caller is a program.
@@ -43,6 +43,7 @@ pub fn who_panicked() -> Option<Node> {
 /// Sets the machine whose tasks are being polled.
 #[cfg(feature = "tokio")]
 pub(crate) fn set_current(node: Option<Node>) {
+    node.iter().for_each(Node::note_activity);
     CURRENT.set(node);
 }
 
@@ -50,6 +51,7 @@ pub(crate) fn set_current(node: Option<Node>) {
 pub(crate) async fn within<T>(node: Node, mut future: BoxedTask<T>) -> T {
     let mut node = Some(node);
     std::future::poll_fn(move |context| {
+        node.iter().for_each(Node::note_activity);
         let before = CURRENT.replace(node.take());
         let polled = future.as_mut().poll(context);
         node = CURRENT.replace(before);
@@ -88,6 +90,27 @@ pub struct JoinHandle<T>(ThreadBound<Rc<RefCell<JoinState<T>>>>);
 /// Outside of a program of a simulated machine.
 pub fn spawn<T: 'static>(future: impl Future<Output = T> + 'static) -> JoinHandle<T> {
     spawn_boxed(Box::pin(future))
+}
+
+/// Runs a blocking function as a task of the caller's machine. It gets no thread, and takes no simulated time.
+///
+/// # Panics
+/// Outside of a program of a simulated machine.
+pub fn spawn_blocking<T: 'static>(work: impl FnOnce() -> T + 'static) -> JoinHandle<T> {
+    spawn(async move { work() })
+}
+
+/// Lets the other ready tasks run. No simulated time passes, so a loop must also wait for something else.
+pub async fn yield_now() {
+    let mut has_yielded = false;
+    std::future::poll_fn(|context| {
+        if std::mem::replace(&mut has_yielded, true) {
+            return Poll::Ready(());
+        }
+        context.waker().wake_by_ref();
+        Poll::Pending
+    })
+    .await;
 }
 
 fn spawn_boxed<T: 'static>(future: BoxedTask<T>) -> JoinHandle<T> {

@@ -42,6 +42,12 @@ impl Instant {
     }
 }
 
+impl From<Instant> for Time {
+    fn from(instant: Instant) -> Self {
+        instant.0
+    }
+}
+
 impl Add<Duration> for Instant {
     type Output = Self;
 
@@ -112,20 +118,36 @@ pub async fn timeout<T>(duration: Duration, future: impl Future<Output = T>) -> 
     }
 }
 
-/// A periodic timer. The first tick is immediate.
+/// Waits for a future until the clock reaches `deadline`.
+///
+/// # Errors
+/// If the deadline comes first. The future is dropped.
+pub async fn timeout_at<T>(deadline: Instant, future: impl Future<Output = T>) -> Result<T, Elapsed> {
+    timeout(deadline - Instant::now(), future).await
+}
+
+/// A periodic timer.
 #[derive(Debug)]
 pub struct Interval {
     next: Instant,
     period: Duration,
 }
 
-/// Creates a timer that ticks every `period`.
+/// Creates a timer that ticks at once, and then every `period`.
 ///
 /// # Panics
 /// If the period is zero, or outside of a program of a simulated machine.
 pub fn interval(period: Duration) -> Interval {
+    interval_at(Instant::now(), period)
+}
+
+/// Creates a timer that ticks at `start`, and then every `period`.
+///
+/// # Panics
+/// If the period is zero.
+pub fn interval_at(start: Instant, period: Duration) -> Interval {
     assert!(!period.is_zero(), "an interval's period must be above zero");
-    Interval { next: Instant::now(), period }
+    Interval { next: start, period }
 }
 
 impl Interval {

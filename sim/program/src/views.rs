@@ -2,11 +2,11 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::rc::Rc;
 
 use contract::{Address, Epoch, Index, Mark, NodeId, Role, View};
 
+use crate::callback::CallbackSlot;
 use crate::machine::Node;
 
 /// Called with the old and the new view when a node reports one.
@@ -23,16 +23,16 @@ const DEFAULT_VIEW: View = View {
 };
 
 /// The views that a world's nodes have reported.
-#[derive(Default)]
+#[derive(Debug, Default)]
 pub(crate) struct ReportedViews {
     /// Holds only nodes that have reported since they started.
     views: RefCell<BTreeMap<NodeId, View>>,
-    listener: RefCell<Option<Listener>>,
+    listener: CallbackSlot<Listener>,
 }
 
 impl ReportedViews {
     pub(crate) fn listen(&self, listener: Option<Listener>) {
-        *self.listener.borrow_mut() = listener;
+        self.listener.set(listener);
     }
 
     pub(crate) fn of(&self, node: NodeId) -> View {
@@ -47,16 +47,9 @@ impl ReportedViews {
 
     fn report(&self, node: NodeId, view: View) {
         let before = self.views.borrow_mut().insert(node, view).unwrap_or(DEFAULT_VIEW);
-        let listener = self.listener.borrow().clone();
-        if let Some(listener) = listener {
+        if let Some(listener) = self.listener.get() {
             listener(node, &before, &view);
         }
-    }
-}
-
-impl fmt::Debug for ReportedViews {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.views.borrow().fmt(f)
     }
 }
 

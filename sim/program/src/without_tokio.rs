@@ -13,6 +13,9 @@ fn no_runtime() -> ! {
     unreachable!("tokio's runtime cannot exist without the feature `tokio`")
 }
 
+/// Does nothing, because only tokio catches the panics of tasks.
+pub fn note_panic() {}
+
 #[derive(Debug, Default)]
 pub(crate) struct SpawnQueue;
 

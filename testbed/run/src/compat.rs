@@ -138,6 +138,7 @@ impl From<&Plan> for RunSpec {
             expectations: plan.expectations,
             until: plan.until,
             warm_up: None,
+            staleness: None,
             quiet_from: plan.quiet_from,
             events: plan.events,
         }

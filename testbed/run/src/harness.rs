@@ -45,6 +45,7 @@ pub struct Harness<M> {
     pub(crate) recorder: Recorder,
     pub(crate) coverage: Coverage,
     pub(crate) judge: HistoryCheck,
+    pub(crate) is_traced: bool,
     keep_disks: bool,
     reached: Rc<Cell<Time>>,
     /// The sample at the end of the warm-up.
@@ -77,6 +78,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let RunContext { trace, recorder, coverage, keep_history, keep_disks, cores: _, reached } = context;
         let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
         let world = World::with_settings(&config, &spec.settings);
+        let is_traced = trace.is_some();
         if let Some(trace) = trace {
             world.set_trace(trace);
         }
@@ -92,6 +94,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             recorder,
             coverage,
             judge,
+            is_traced,
             keep_disks,
             reached,
             warm: None,
@@ -165,7 +168,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let mut expectations = MetricSnapshots::schedule(&self.spec, &system);
         let clock = self.world.clone();
         self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));
-        let end = panics::catch(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
+        let mut last_verdict = None;
+        let end = panics::catch(|| {
+            let end = self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded);
+            last_verdict = end.is_none().then(|| system.last_verdict()).flatten();
+            end
+        });
         self.coverage.set_clock(None);
         self.reached.set(Time::FAR);
         let last_line = match &end {
@@ -193,7 +201,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 None
             }
         };
-        self.finish(system, nemesis, &expectations, verdict, exceeded)
+        self.finish(system, nemesis, &expectations, (verdict, last_verdict), exceeded)
     }
 
     fn simulate<S: SystemUnderTest<Message = M>>(
@@ -280,13 +288,14 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         }
     }
 
-    /// Checks the history and the expectations, unless `verdict` has settled the run, and builds the report.
+    /// Checks the history and the expectations, unless `verdict` has settled the run, and builds the report. The system's
+    /// `last_verdict` counts only if all other checks pass.
     fn finish<S: SystemUnderTest<Message = M>>(
         self,
         mut system: S,
         nemesis: Nemesis,
         expectations: &MetricSnapshots,
-        verdict: Option<Verdict>,
+        (verdict, last_verdict): (Option<Verdict>, Option<Verdict>),
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
         let Self { spec, world, records, recorder, judge, keep_disks, warm, loaded, .. } = self;
@@ -311,6 +320,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
         let mut verdict = match (checked, unmet) {
             (Verdict::Ok, Some(finding)) => Verdict::Violation(finding),
+            (Verdict::Ok, None) => last_verdict.unwrap_or(Verdict::Ok),
             (verdict, _) => verdict,
         };
         if let Verdict::Violation(finding) = &mut verdict {

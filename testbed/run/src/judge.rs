@@ -10,7 +10,8 @@ use std::rc::Rc;
 use checker::isolation::{Anomaly, AnomalyKind, Level, Transaction, lists, registers};
 use checker::models::Kv;
 use checker::stream::Stream;
-use checker::{Budget, Malformed, Options, Spec, Violation, judge_kv_while, judge_while};
+use checker::weak::{WeakError, judge_weak};
+use checker::{Budget, Consistency, Malformed, Options, Spec, Violation, judge_kv_while, judge_while};
 use contract::kv::{Op, Ret};
 use contract::{History, OpId, Time};
 use timeline::{Blame, Recorder};
@@ -26,6 +27,8 @@ pub(crate) enum HistoryCheck {
     Streaming(StreamingCheck),
     /// Checks operations after the run.
     Whole(Budget),
+    /// Checks operations against a weaker model than linearizability after the run.
+    Weak(Consistency, Budget),
     /// Checks transactions against an isolation level after the run.
     Transactions(Level),
     /// Checks operations against a program's own model after the run.
@@ -40,8 +43,12 @@ pub(crate) type HistoryCheckFn =
 pub(crate) fn model_check<S: Spec + 'static>(
     history: Rc<RefCell<History<S::Op, S::Ret>>>,
     initial: S,
+    consistency: Consistency,
 ) -> HistoryCheckFn {
     Box::new(move |budget, recorder, exceeded| {
+        if consistency != Consistency::Linearizable {
+            return Ok(weak_verdict(judge_weak(&history.borrow(), &initial, consistency, budget), recorder));
+        }
         let options = Options { budget, witness: Some(&[]) };
         linearizable(recorder, exceeded, |goes_on| {
             judge_while(&history.borrow(), &initial, &options, goes_on)
@@ -57,6 +64,8 @@ impl HistoryCheck {
             let name = spec.checks.history.as_str();
             let level = Level::named(name);
             Self::Transactions(level.unwrap_or_else(|| panic!("unknown isolation level {name}")))
+        } else if spec.consistency() != Consistency::Linearizable {
+            Self::Weak(spec.consistency(), budget)
         } else if spec.checks.stop_at_first {
             Self::Streaming(StreamingCheck::new(spec, budget, keep))
         } else {
@@ -74,7 +83,7 @@ impl HistoryCheck {
     pub(crate) fn check_new_events(&mut self, records: &mut Records) -> Option<Finding> {
         match self {
             Self::Streaming(judge) => judge.check_new_events(records),
-            Self::Whole(_) | Self::Model(..) => None,
+            Self::Whole(_) | Self::Weak(..) | Self::Model(..) => None,
             Self::Transactions(_) => records.finding.take(),
         }
     }
@@ -108,6 +117,10 @@ impl HistoryCheck {
                     }
                     judged
                 })
+            }
+            (None, Self::Weak(consistency, budget)) => {
+                let judged = judge_weak(&records.history, &Kv::default(), consistency, budget);
+                Ok(weak_verdict(judged, &records.recorder()))
             }
             (None, Self::Model(judge, budget)) => judge(budget, &records.recorder(), exceeded),
             (None, Self::Transactions(level)) => Ok(transactions(records, level)),
@@ -157,6 +170,13 @@ fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Verdict {
         checker::Verdict::Violation(violation) => Verdict::Violation(violation_finding(&violation, recorder)),
         checker::Verdict::Unknown(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
     }
+}
+
+fn weak_verdict(judged: Result<checker::Verdict, WeakError>, recorder: &Recorder) -> Verdict {
+    judged.map_or_else(
+        |error| Verdict::Inconclusive { what: error.to_string() },
+        |judged| verdict(judged, recorder),
+    )
 }
 
 pub(crate) fn violation_finding(violation: &Violation, recorder: &Recorder) -> Finding {

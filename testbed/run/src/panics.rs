@@ -11,15 +11,8 @@ use crate::report::Finding;
 
 thread_local! {
     static CATCHING: Cell<bool> = const { Cell::new(false) };
-    /// The locations and messages of the last two panics, newest first.
-    static PANICS: RefCell<[Option<(String, String)>; 2]> = const { RefCell::new([None, None]) };
-}
-
-/// Returns the panic before the last one caught. An executor may catch a task's panic and then end the run with its
-/// own.
-pub(crate) fn before_the_last() -> Option<Caught> {
-    let (place, message) = PANICS.with_borrow(|[_, before]| before.clone())?;
-    Some(Caught { message, place })
+    /// The location and the message of the last panic.
+    static LAST: RefCell<Option<(String, String)>> = const { RefCell::new(None) };
 }
 
 /// The name of the check that a panic fails.
@@ -63,6 +56,14 @@ impl Caught {
     }
 }
 
+/// A source path without the folders that differ between machines: those of Cargo's downloads, and of the compiler.
+pub(crate) fn portable_path(path: &str) -> &str {
+    // Each marker is followed by a folder whose name has a hash. See "Cargo Home" in the Cargo Book.
+    let markers = ["/registry/src/", "\\registry\\src\\", "/git/checkouts/", "\\git\\checkouts\\", "/rustc/"];
+    let rest = |marker| Some(path.split_once(marker)?.1.split_once(['/', '\\'])?.1);
+    markers.into_iter().find_map(rest).unwrap_or(path)
+}
+
 /// The message in a [signature](Caught::signature), if it is that of a panic.
 pub fn message_of(signature: &str) -> Option<&str> {
     Some(signature.strip_prefix(CHECK)?.strip_prefix('/')?.split_once(": ")?.1)
@@ -75,26 +76,25 @@ pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Caught> {
         let usual = take_hook();
         set_hook(Box::new(move |info| {
             if CATCHING.get() {
-                let place = info.location().map(|place| format!("{}:{}", place.file(), place.line()));
+                let place =
+                    info.location().map(|place| format!("{}:{}", portable_path(place.file()), place.line()));
                 let place = place.unwrap_or_else(|| "an unknown place".to_owned());
                 let message = info.payload_as_str().unwrap_or("no message").to_owned();
-                PANICS.with_borrow_mut(|panics| {
-                    panics.swap(0, 1);
-                    panics[0] = Some((place, message));
-                });
+                LAST.set(Some((place, message)));
+                program::note_panic();
             } else {
                 usual(info);
             }
         }));
     });
     CATCHING.set(true);
-    PANICS.take();
+    LAST.take();
     let done = catch_unwind(AssertUnwindSafe(work));
     CATCHING.set(false);
     done.map_err(|_| {
         // The panic hook records each panic, but `resume_unwind` bypasses the hook. Fall back to a placeholder if
         // nothing was recorded.
-        let last = PANICS.with_borrow(|[last, _]| last.clone());
+        let last = LAST.take();
         let unknown = || ("an unknown place".to_owned(), "no message".to_owned());
         let (place, message) = last.unwrap_or_else(unknown);
         Caught { message, place }
@@ -104,6 +104,13 @@ pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Caught> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn place_of_a_panic_in_a_dependency_names_no_folder_of_this_machine() {
+        let bad_bounds = || hdrhistogram::Histogram::<u64>::new(3).map(|it| it.iter_linear(0).count());
+        let caught = catch(bad_bounds).expect_err("a step of 0 should panic");
+        assert!(caught.signature().starts_with("assertion/hdrhistogram-"), "{}", caught.signature());
+    }
 
     #[test]
     fn panic_signature_has_the_file_and_the_message_without_numbers() {

@@ -10,7 +10,7 @@ use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Nemesis};
 use crate::panics::Caught;
 use crate::records::Records;
-use crate::report::{Finding, Fired};
+use crate::report::{Finding, Fired, Verdict};
 
 /// The nodes and clients of a run.
 ///
@@ -45,6 +45,11 @@ pub trait SystemUnderTest: FaultTarget {
 
     /// The first violation that the system has observed. It is polled after every event, and ends the run.
     fn finding(&self) -> Option<Finding> {
+        None
+    }
+
+    /// The verdict of the system's own checks at the planned end, unless they pass.
+    fn last_verdict(&self) -> Option<Verdict> {
         None
     }
 

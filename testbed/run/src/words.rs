@@ -99,7 +99,10 @@ pub fn words(text: &str) -> Result<Vec<String>, NoPredicate> {
 
 /// A line without control characters, and cut to a length that can be read.
 pub(crate) fn shown(line: &str) -> String {
-    const CHARACTERS_MAX: usize = 300;
-    let start = line.chars().take(CHARACTERS_MAX).map(|c| if c.is_control() { ' ' } else { c });
-    start.chain(line.chars().nth(CHARACTERS_MAX).map(|_| '…')).collect::<String>().trim_end().to_owned()
+    shown_up_to(line, 300)
+}
+
+pub(crate) fn shown_up_to(line: &str, characters: usize) -> String {
+    let start = line.chars().take(characters).map(|c| if c.is_control() { ' ' } else { c });
+    start.chain(line.chars().nth(characters).map(|_| '…')).collect::<String>().trim_end().to_owned()
 }

@@ -27,6 +27,7 @@ use schedule::{FaultPlanner, Visibility};
 use crate::measure::Expectation;
 use crate::plan::{Checks, Core, Kind, Limits, Liveness, Sometimes, Target, TransactionPlan};
 use crate::plan::{Draw, Drawable};
+use crate::programs::SetupSummary;
 use crate::registry::{self, STABILITY};
 use crate::scenario::latency::Latency;
 use crate::scenario::scalar::{Proportion, RandomizableField};
@@ -59,6 +60,23 @@ pub(super) fn hash(text: &str) -> u64 {
     text.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, step)
 }
 
+/// Gives a property that must hold eventually its time without faults. Demands no answers of a system without clients.
+fn adapted_liveness(
+    given: Option<Liveness>,
+    system: &SystemSpec,
+    setup: Option<&SetupSummary>,
+    until: Time,
+) -> Option<Liveness> {
+    let waits = setup.is_some_and(|it| it.waits_for_healing)
+        || system.commands.as_ref().is_some_and(|it| it.output.converges);
+    let second_half = Liveness { after_heal: until.since(Time::ZERO) / 2, operations: 0, core: Core::All };
+    let liveness = given.or(waits.then_some(second_half))?;
+    Some(Liveness {
+        operations: if setup.is_none_or(|it| it.has_clients) { liveness.operations } else { 0 },
+        ..liveness
+    })
+}
+
 impl Scenario {
     /// The run of one seed, with a bug planted if one is named. The same scenario, seed and bug always give the same
     /// spec.
@@ -85,6 +103,8 @@ impl Scenario {
             operations: choices.make("check.liveness.operations", &liveness.value.operations),
             core: if liveness.value.core.text == "majority" { Core::Majority } else { Core::All },
         });
+        let setup = registry::summary(&system);
+        let liveness = adapted_liveness(liveness, &system, setup.as_ref(), until);
         let tail = liveness.map_or(Duration::ZERO, |liveness| liveness.after_heal);
         let quiet_from = Time::ZERO + until.since(Time::ZERO + tail);
         let mut monitors: Vec<String> = match &file.check.monitors {
@@ -140,12 +160,14 @@ impl Scenario {
         );
         spec.bugs = Bugs(bug);
         spec.settings.machine = self.machine(choices);
-        spec.settings.linux =
-            cluster.kernel.as_ref().map_or(self.commands().is_some(), |it| it.value.text == "linux");
+        let expects_linux = self.commands().is_some() || setup.is_some_and(|setup| setup.expects_linux);
+        spec.settings.linux = cluster.kernel.as_ref().map_or(expects_linux, |it| it.value.text == "linux");
         spec.settings.page_cache = self.page_cache(choices);
         spec.settings.extent_bytes = self.extent_bytes(choices);
         spec.key_accesses = self.key_accesses(choices);
         spec.warm_up = file.budget.warm_up.as_ref().map(|given| choices.make("budget.warm-up", &given.value));
+        spec.staleness =
+            file.check.staleness.as_ref().map(|given| choices.make("check.staleness", &given.value));
         spec.transactions = transactions;
         spec.placement = self.placement(choices);
         spec.sql = sql::spec(cluster, isolation);

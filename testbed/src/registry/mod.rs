@@ -10,7 +10,7 @@ use contract::kv::Op;
 use explore::{Exploration, Explored};
 use run::commands::{self, SYSTEM_NAME};
 use run::limit::{Ask, Unfinished};
-use run::programs::{self, Testbed};
+use run::programs::{self, SetupSummary, Testbed};
 use run::spec::{CommandSpec, SystemSpec};
 use run::{RunContext, RunResult, RunSpec};
 
@@ -226,6 +226,11 @@ pub(crate) fn setup_of(system: &SystemSpec) -> Option<impl Fn(&mut Testbed) + Se
     })
 }
 
+/// What the setup of a system declares. `None` if it is no program.
+pub fn summary(system: &SystemSpec) -> Option<SetupSummary> {
+    setup_of(system).map(|setup| SetupSummary::of(&setup, &system.options))
+}
+
 /// How many versions of their program the nodes of a system can run.
 pub(crate) fn versions(system: &SystemSpec) -> usize {
     if let Some(commands) = &system.commands {
@@ -240,7 +245,11 @@ pub(crate) fn check_system(system: &SystemSpec, voters: Option<usize>) -> Result
         return commands::check(given, &system.options);
     }
     match (setup_of(system), find(&system.name).map(|protocol| protocol.launcher)) {
-        (Some(setup), _) => programs::check_options(&setup, &system.options),
+        (Some(setup), _) => {
+            programs::check_options(&setup, &system.options)?;
+            let command = SetupSummary::of(&setup, &system.options).command;
+            command.map_or(Ok(()), |command| commands::check(&command, &system.options))
+        }
         (None, Some(RunLauncher::System(_, check))) if system.later_versions.is_empty() => {
             check(&system.options, voters)
         }
@@ -280,7 +289,10 @@ pub fn run_spec_within(
 ) -> Result<RunResult, Unfinished> {
     match (setup_of(&spec.system), find(&spec.system.name)) {
         _ if spec.system.commands.is_some() => commands::run(spec, context, exceeded),
-        (Some(setup), Some(program)) => programs::run(spec, &setup, program.failures, context, exceeded),
+        (Some(setup), Some(program)) => match SetupSummary::of(&setup, &spec.system.options).command {
+            Some(command) => commands::run_with_setup(spec, (command, &setup), context, exceeded),
+            None => programs::run(spec, &setup, program.failures, context, exceeded),
+        },
         (_, Some(Protocol { launcher: RunLauncher::System(run, _), .. })) => run(spec, context, exceeded),
         _ => panic!("the protocol {} is not registered", spec.system),
     }

@@ -34,6 +34,12 @@ pub const HISTORY_CHECKS: &[Named] = &[
         name: "linearizable",
         about: "each operation takes effect at one moment between invocation and return",
     },
+    Named { name: "sequential", about: "one order explains all answers, and keeps each client's own order" },
+    Named { name: "monotonic-reads", about: "a client's reads of a key never go back" },
+    Named { name: "monotonic-writes", about: "no client sees another's writes to a key in the wrong order" },
+    Named { name: "read-your-writes", about: "a client reads nothing older than its own write" },
+    Named { name: "writes-follow-reads", about: "a client's write is newer than all that it has read" },
+    Named { name: "stale-bounded", about: "linearizable, but a read may be as old as `check.staleness`" },
     Named { name: "read-committed", about: "transactions read only committed data" },
     Named { name: "snapshot-isolation", about: "transactions read one snapshot, and no update is lost" },
     Named {

@@ -3,6 +3,7 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
+use checker::Consistency;
 use contract::placement::{GROUPS_MAX, SERVERS_MAX};
 use sim::config::Machine;
 
@@ -52,6 +53,7 @@ pub(super) fn check(
     if file.name.value.trim().is_empty() {
         problems.add::<()>(file.name.span.clone(), "a scenario needs a name");
     }
+    check_staleness(file, problems);
     at_least(&file.cluster.nodes, 1, "a cluster has at least one node", problems);
     at_least(&file.cluster.clients, 1, "a run needs at least one client", problems);
     at_least(&file.engine.memtable, ByteSize(1024), "a memtable holds at least 1KiB", problems);
@@ -387,7 +389,7 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
             let message = format!("`{kind}` is a workload of transactions");
             problems.add_with_help::<()>(span.clone(), message, "add a table [transactions]");
         }
-        if let Some(level) = file.check.history.as_ref().filter(|given| given.text != "linearizable") {
+        if let Some(level) = file.check.history.as_ref().filter(|given| !is_about_operations(given.text)) {
             let message = format!("`check.history` is {}, which applies only to transactions", level.text);
             problems.add_with_help::<()>(0..0, message, "leave it out, or add a table [transactions]");
         }
@@ -432,7 +434,7 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
     for workload in &file.workloads {
         at_least(&workload.value.actions, 1, "a transaction has at least one step", problems);
     }
-    if file.check.history.as_ref().is_some_and(|given| given.text == "linearizable") {
+    if file.check.history.as_ref().is_some_and(|given| is_about_operations(given.text)) {
         let message = "transactions are judged by an isolation level";
         problems.add_with_help::<()>(span.clone(), message, "leave `check.history` out, or name a level");
     }
@@ -497,4 +499,23 @@ fn check_workload(workload: &Workload, protocol: &str, serves: &[&str], problems
         let help = format!("it serves {}; leave out `mix` to use those", serves.join(", "));
         problems.add_with_help::<()>(span.clone(), message, help);
     }
+}
+
+/// Whether a history check is a consistency model, and no isolation level.
+fn is_about_operations(check: &str) -> bool {
+    check == Consistency::STALE_BOUNDED || Consistency::NAMED.iter().any(|(_, name)| *name == check)
+}
+
+fn check_staleness(file: &File, problems: &mut ProblemList) {
+    let is_bounded = file.check.history.is_some_and(|given| given.text == Consistency::STALE_BOUNDED);
+    let (span, message, help) = match (is_bounded, &file.check.staleness) {
+        (true, None) => (0..0, "`stale-bounded` needs its bound", "add `check.staleness`, such as \"100ms\""),
+        (false, Some(bound)) => (
+            bound.span.clone(),
+            "only `stale-bounded` has a bound",
+            "set `check.history` to that, or leave this out",
+        ),
+        _ => return,
+    };
+    problems.add_with_help::<()>(span, message, help);
 }

@@ -79,6 +79,8 @@ section! {
         "fail" fail: Option<OneOrMany>,
         /// Lines that mark a situation, by its name.
         "sometimes" sometimes: TextTable<Text> = "{}",
+        /// Whether the states that nodes publish must be equal after the faults heal.
+        "converges" converges: bool = "false",
     }
 }
 
@@ -345,6 +347,7 @@ impl TemplateReader<'_> {
 
     fn output(&mut self, given: &Output) -> OutputPatterns {
         let mut output = OutputPatterns::default();
+        output.converges = given.converges;
         [output.leader, output.follower] =
             [&given.leader, &given.follower].map(|text| Some(self.pattern(text.as_ref()?)));
         output.fail = given.fail.iter().flat_map(|list| &list.0).map(|text| self.pattern(text)).collect();

@@ -134,7 +134,7 @@ section! {
         "engine" engine: RandomizableField<ValidatedName<Engines>> = DEFAULT_ENGINE,
         /// Options for the protocol. With a command, each is a placeholder.
         "options" options: ProtocolOptions = "{}",
-        /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` only for commands.
+        /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` for commands and on tokio.
         "kernel" kernel: Option<WithSpan<ValidatedName<Kernels>>>,
         /// A Linux program to run instead of a protocol. No shell reads it. A list gives its versions.
         "command" command: Option<WithSpan<OneOrMany>>,
@@ -435,6 +435,8 @@ section! {
     Check {
         /// Consistency model for the client history. By default the one that the service guarantees.
         "history" history: Option<ValidatedName<HistoryChecks>>,
+        /// The most by which a read may lag. The history check `stale-bounded` needs it.
+        "staleness" staleness: Option<WithSpan<RandomizableField<Duration>>>,
         /// Step limit for the history checker.
         "steps" steps: RandomizableField<u64> = "20_000_000",
         /// Invariants to monitor during the run. By default all but `stability`.

@@ -14,6 +14,7 @@
 
 mod caveat;
 mod index_set;
+pub mod isolated;
 mod record;
 #[cfg(feature = "saved-sweeps")]
 pub mod saved;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contract::Seed;
-use run::limit::Exceeded;
+use run::limit::{Ask, Exceeded};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
@@ -12,7 +12,7 @@ use crate::registry::run_spec_within;
 use crate::report::{Finding, Report, SITUATIONS, Verdict, lasting};
 use crate::scenario::ScenarioError;
 use crate::twice;
-use crate::{RunContext, RunResult};
+use crate::{RunContext, RunResult, RunSpec};
 
 /// The result of one run. `docs/formats.md` describes its JSON.
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -82,19 +82,37 @@ impl RunRecord {
     ) -> Result<Self, ScenarioError> {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
         let spec = work.scenarios[task.scenario].spec(seed, work.bug)?;
-        let run = || run_spec_within(&spec, RunContext::default(), &mut limits())?.finished();
-        let record = run().and_then(|RunResult { report, guests, .. }| {
-            let unstable = twice::is_due(task.seed_index, &report) && !twice::agree(&report, &run()?.report);
-            Ok(Self {
-                unstable,
-                unsupported: guests.unwrap_or_default().unsupported_calls,
-                ..Self::of(&report)
-            })
-        });
-        let record =
-            record.unwrap_or_else(|why| Self { unfinished: Some(why.to_string()), ..Self::default() });
+        let run = || match work.ask_child(&spec, None) {
+            Some(answer) => answer.unwrap_or_else(Self::unfinished),
+            None => Self::once(&spec, &mut limits()),
+        };
+        let mut record = run();
+        let is_violation = matches!(record.outcome, Outcome::Violation { .. });
+        if record.digest.is_some() && twice::is_due_at(task.seed_index, is_violation) {
+            match run() {
+                second @ Self { digest: None, .. } => record = second,
+                second => record.unstable = !record.agrees_with(&second),
+            }
+        }
         let number = (number != seed.0).then_some(number);
         Ok(Self { scenario: task.scenario, seed: seed.0, number, ..record })
+    }
+
+    pub(super) fn once(spec: &RunSpec, exceeded: &mut Ask<'_>) -> Self {
+        match run_spec_within(spec, RunContext::default(), exceeded).and_then(RunResult::finished) {
+            Ok(RunResult { report, guests, .. }) => {
+                Self { unsupported: guests.unwrap_or_default().unsupported_calls, ..Self::of(&report) }
+            }
+            Err(why) => Self::unfinished(why.to_string()),
+        }
+    }
+
+    fn unfinished(why: String) -> Self {
+        Self { unfinished: Some(why), ..Self::default() }
+    }
+
+    fn agrees_with(&self, other: &Self) -> bool {
+        (self.digest, &self.outcome, &self.finding) == (other.digest, &other.outcome, &other.finding)
     }
 
     fn of(report: &Report) -> Self {

@@ -28,6 +28,8 @@ pub struct Work {
     pub memory: Option<u64>,
     /// Whether a missed `check.sometimes` makes the sweep inconclusive.
     pub require_sometimes: bool,
+    /// A program and its arguments that [serve](super::isolated::serve) one run. If empty, all runs share this process.
+    pub isolation: Vec<std::ffi::OsString>,
 }
 
 /// One run, as indexes into a [`Work`]. Tasks are ordered as [`Work::tasks`] lists them.
@@ -43,7 +45,15 @@ pub struct Task {
 impl Work {
     /// A sweep without a planted bug and without limits.
     pub fn new(scenarios: Vec<Scenario>, seeds: Seeds) -> Self {
-        Self { scenarios, seeds, bug: None, timeout: None, memory: None, require_sometimes: false }
+        Self {
+            scenarios,
+            seeds,
+            bug: None,
+            timeout: None,
+            memory: None,
+            require_sometimes: false,
+            isolation: Vec::new(),
+        }
     }
 
     /// The number of runs, unless the seeds have no end.

@@ -110,6 +110,8 @@ pub(super) fn run(template: &Template, args: &NewArgs, term: &Terminal) -> Resul
     let mut message = format!("wrote {folder}; run its test with\n  cd {folder} && cargo test\n");
     if let Some(workspace) = workspace {
         message += &format!("add it to `members` of the enclosing workspace: {}\n", workspace.display());
+        message += "Cargo reads profiles only there. Without this one, tests are many times slower:\n";
+        message += &profile();
     }
     term.write(OutputStream::Stdout, &message);
     Ok(Exit::Holds)
@@ -238,10 +240,13 @@ seedbed = {{ {source}, default-features = false{features} }}
     );
     // Cargo reads profiles only in the workspace root.
     if is_root {
-        text += PROFILE;
-        text.extend(HOT_PACKAGES.map(|name| format!("{name}.opt-level = 1\n")));
+        text += &profile();
     }
     text
+}
+
+fn profile() -> String {
+    PROFILE.to_owned() + &HOT_PACKAGES.map(|name| format!("{name}.opt-level = 1\n")).concat()
 }
 
 /// Ends with the header of the table that lists [`HOT_PACKAGES`].

@@ -32,6 +32,9 @@ pub(crate) struct SweepArgs {
     /// Parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=JOBS_MAX))]
     pub(crate) jobs: Option<u16>,
+    /// Give each run a new process, for programs whose statics break determinism
+    #[arg(long)]
+    pub(crate) isolate: bool,
     /// Stop after this many findings [default: 10]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
     pub(crate) max_failures: Option<u32>,

@@ -19,6 +19,7 @@ mod tests {
         keys = 1,
         mix = "{ get = 0.5, put = 0.5 }",
         faults = "any",
+        strict = true,
         set = "cluster.kernel = \"linux\"",
         set = "swarm.kinds = [\"crash\", \"kill\", \"pause\", \"loss\"]"
     )]

@@ -31,6 +31,7 @@ mod tests {
     #[seedbed::test(
         nodes = 1,
         faults = "any",
+        strict = true,
         set = "cluster.kernel = \"linux\"",
         set = "swarm.kinds = [\"crash\", \"kill\", \"pause\", \"loss\", \"duplicate\", \"reorder\"]"
     )]

@@ -1,3 +1,6 @@
+// Clocks and randomness follow the seed, as in the tests.
+seedbed::intercept_std!();
+
 /// Runs the Seedbed command line: `cargo run --features cli -- --help`.
 fn main() -> std::process::ExitCode {
     let about = "a service that gives out numbers";

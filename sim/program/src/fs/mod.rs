@@ -29,7 +29,7 @@
 //! # Differences from a real machine
 //!
 //! - A write to a [`File`] is complete when `write` returns. In tokio it may be pending until `flush`.
-//! - Directories cannot be renamed.
+//! - A directory can be renamed only with Linux's behaviour, and only to a free name.
 //! - There are no symbolic links, permissions or file timestamps.
 //! - A file has at most 16 GiB.
 //! - A failed device gives the kind of error that `EIO` has, but no [`raw_os_error`](std::io::Error::raw_os_error).
@@ -38,6 +38,7 @@
 //!
 //! [`File`] implements the traits of `futures::io`, and with the feature `tokio` those of `tokio::io`.
 
+pub mod blocking;
 mod directory;
 mod file;
 mod options;
@@ -54,8 +55,10 @@ pub use self::file::File;
 pub use self::options::OpenOptions;
 use self::path::{DiskPath, PathTarget, io_error};
 use crate::local::local;
+use crate::machine::Node;
 
 pub(crate) use self::options::AppendLocks;
+pub(crate) use self::path::uncategorized_kind;
 
 /// Reads a whole file.
 ///
@@ -104,15 +107,15 @@ pub async fn copy(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<u6
     .await
 }
 
-/// Renames a file, replacing any file at `to`. A power loss leaves the old state or the new one.
+/// Renames a file, replacing any file at `to`, or a directory. A power loss leaves the old state or the new one.
 ///
 /// # Errors
-/// If `from` does not exist, or either path is a directory.
+/// If `from` does not exist, or `to` is a directory.
 pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<()> {
     local(async {
         let (from, to) = (DiskPath::of(from)?, DiskPath::of(to)?);
         if let PathTarget::Directory = from.lookup_existing().await? {
-            return Err(from.refuse(ErrorKind::Unsupported, "the simulated disk renames no directories"));
+            return rename_directory(&from, &to).await;
         }
         if let Some(PathTarget::Directory) = to.lookup().await? {
             return Err(to.refuse(ErrorKind::IsADirectory, "a directory has this name"));
@@ -120,6 +123,14 @@ pub async fn rename(from: impl AsRef<Path>, to: impl AsRef<Path>) -> io::Result<
         from.fs.rename(&from.path, &to.path).await.map_err(|error| io_error(&error))
     })
     .await
+}
+
+async fn rename_directory(from: &DiskPath, to: &DiskPath) -> io::Result<()> {
+    if !Node::current().0.env.behaves_as_linux() {
+        return Err(from.refuse(ErrorKind::Unsupported, "the simulated disk renames no directories"));
+    }
+    to.check_free().await?;
+    from.fs.rename_directory(&from.path, &to.path).await.map_err(|error| io_error(&error))
 }
 
 /// Creates a hard link.

@@ -10,12 +10,17 @@ use sim::{SimFile, SimFs};
 
 use crate::machine::Node;
 
+/// The longest name in bytes: Linux's `NAME_MAX`.
+const NAME_BYTES_MAX: usize = 255;
+
 /// A path on the disk of a machine.
 #[derive(Clone)]
 pub(super) struct DiskPath {
     pub(super) fs: SimFs,
     /// In the form that [`contract::Fs`] uses: the root is the empty string.
     pub(super) path: Rc<str>,
+    /// With Linux's behaviour: the path ended in a slash, so it cannot name a file (path_resolution(7)).
+    needs_directory: bool,
 }
 
 /// The file or directory at a path.
@@ -35,7 +40,7 @@ pub(super) fn io_error(error: &FsError) -> io::Error {
 }
 
 /// The error kind of EIO and EBADF. `std` uses it for every uncategorised code, and gives it no stable name.
-pub(super) fn uncategorized_kind() -> ErrorKind {
+pub(crate) fn uncategorized_kind() -> ErrorKind {
     io::Error::from_raw_os_error(i32::MAX).kind()
 }
 
@@ -75,7 +80,12 @@ impl DiskPath {
     /// Resolves a path on the caller's machine.
     pub(super) fn of(path: impl AsRef<Path>) -> io::Result<Self> {
         let node = Node::current();
+        let is_linux = node.0.env.behaves_as_linux();
+        let needs_directory = is_linux && path.as_ref().as_os_str().as_encoded_bytes().ends_with(b"/");
         let path = resolve(path.as_ref())?;
+        if is_linux && path.split('/').any(|name| name.len() > NAME_BYTES_MAX) {
+            return Err(refused(&path, ErrorKind::InvalidFilename, "a name has at most 255 bytes"));
+        }
         let Some(fs) = node.0.fs.clone() else {
             return Err(refused(
                 &path,
@@ -83,13 +93,13 @@ impl DiskPath {
                 format!("{node} has no disk, for it is a client"),
             ));
         };
-        Ok(Self { fs, path: path.into() })
+        Ok(Self { fs, path: path.into(), needs_directory })
     }
 
     /// The parent directory. The root is its own parent.
     pub(super) fn parent(&self) -> Self {
         let path = self.path.rsplit_once('/').map_or("", |(above, _)| above);
-        Self { fs: self.fs.clone(), path: path.into() }
+        Self { fs: self.fs.clone(), path: path.into(), needs_directory: false }
     }
 
     pub(super) fn refuse(&self, kind: ErrorKind, why: impl Display) -> io::Error {
@@ -110,6 +120,9 @@ impl DiskPath {
     /// The file or directory at this path, if any. Fails if a parent component is a file.
     pub(super) async fn lookup(&self) -> io::Result<Option<PathTarget>> {
         let found = self.lookup_path(&self.path).await?;
+        if self.needs_directory && matches!(found, Some(PathTarget::File(_))) {
+            return Err(self.refuse(ErrorKind::NotADirectory, "this is a file, but the path ends in a slash"));
+        }
         if found.is_none() {
             for (end, _) in self.path.rmatch_indices('/') {
                 match self.lookup_path(&self.path[..end]).await? {

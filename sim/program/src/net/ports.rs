@@ -6,6 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use rand::Rng as _;
 
+use crate::address::NO_LOOPBACK;
 use crate::machine::Node;
 
 /// The first ephemeral port (RFC 6335, section 6).
@@ -53,6 +54,9 @@ pub(super) fn bound_address(
         (ip, true) if ip.is_unspecified() => ANY,
         (ip @ IpAddr::V4(_), true) if ip.is_loopback() => ip,
         (ip, _) if ip.is_unspecified() || ip == node.ip() => node.ip(),
+        (IpAddr::V4(ip), false) if ip.is_loopback() => {
+            return Err(io::Error::new(io::ErrorKind::AddrNotAvailable, NO_LOOPBACK));
+        }
         _ => {
             let message = format!("{asked} is no address of {node}: use 0.0.0.0 or {}", node.ip());
             return Err(io::Error::new(io::ErrorKind::AddrNotAvailable, message));

@@ -238,6 +238,11 @@ impl TcpListener {
         Ok((stream, peer))
     }
 
+    /// The connections that it accepts, for a server that takes a stream of them. No item is an error.
+    pub fn incoming(self) -> impl futures::Stream<Item = io::Result<TcpStream>> {
+        futures::stream::poll_fn(move |context| self.poll_stream(context).map(|stream| Some(Ok(stream))))
+    }
+
     pub(super) fn poll_stream(&self, context: &Context<'_>) -> Poll<TcpStream> {
         let connection = self.backlog.borrow_mut().accept(context.waker());
         connection.map_or(Poll::Pending, |it| Poll::Ready(ConnectionHandle::accepted(&self.node, it).into()))

@@ -13,6 +13,7 @@ use contract::{Bytes, Env as _};
 use super::SocketStatus;
 use super::ports::{bound_address, route};
 use crate::address::{ToAddr, machine_of};
+use crate::fs::uncategorized_kind;
 use crate::local::{ThreadBound, local};
 use crate::machine::{MachineState, Node};
 use crate::packet::{MAILBOX_PORT, Packet};
@@ -40,6 +41,13 @@ impl DatagramInbox {
         let (from, data, charge) = self.waiting.pop_front()?;
         self.bytes -= charge;
         Some((from, data))
+    }
+
+    fn wait<T>(&mut self, context: &Context<'_>) -> Poll<T> {
+        // A cancelled receive may have left this task's waker in the list. Remove it to avoid duplicates.
+        self.readers.retain(|reader| !reader.will_wake(context.waker()));
+        self.readers.push(context.waker().clone());
+        Poll::Pending
     }
 
     fn wake(&mut self) {
@@ -199,12 +207,12 @@ impl UdpSocket {
         } else {
             inbox.pop()
         };
-        if next.is_none() {
-            // A cancelled receive may have left this task's waker in the list. Remove it to avoid duplicates.
-            inbox.readers.retain(|reader| !reader.will_wake(context.waker()));
-            inbox.readers.push(context.waker().clone());
-        }
-        next.map_or(Poll::Pending, |next| Poll::Ready(Ok(next)))
+        next.map_or_else(|| inbox.wait(context), |next| Poll::Ready(Ok(next)))
+    }
+
+    pub(super) fn poll_readable(&self, context: &Context<'_>) -> Poll<()> {
+        let inbox = &mut *self.inbox.borrow_mut();
+        if inbox.waiting.is_empty() && !inbox.is_refused { inbox.wait(context) } else { Poll::Ready(()) }
     }
 
     /// Sets the destination of [`UdpSocket::send`]. The socket then receives only from this address.
@@ -223,16 +231,22 @@ impl UdpSocket {
     /// # Errors
     /// If it is not connected; and as [`UdpSocket::send_to`].
     pub async fn send(&self, data: &[u8]) -> io::Result<usize> {
-        let peer = self.peer().ok_or(io::ErrorKind::NotConnected)?;
+        // Linux fails with `EDESTADDRREQ` (udp(7)), for which std has no kind.
+        let kind = if self.node.0.env.behaves_as_linux() {
+            uncategorized_kind()
+        } else {
+            io::ErrorKind::NotConnected
+        };
+        let peer = self.peer().ok_or_else(|| io::Error::new(kind, "not connected"))?;
         self.send_to(data, peer).await
     }
 
-    /// Receives a datagram from the connected peer.
+    /// Receives a datagram from the connected peer. With Linux's behaviour, a socket without one receives from all.
     ///
     /// # Errors
-    /// If it is not connected.
+    /// Otherwise, if it is not connected.
     pub async fn recv(&self, buffer: &mut [u8]) -> io::Result<usize> {
-        if self.peer().is_none() {
+        if self.peer().is_none() && !self.node.0.env.behaves_as_linux() {
             return Err(io::ErrorKind::NotConnected.into());
         }
         Ok(self.recv_from(buffer).await?.0)

@@ -9,7 +9,7 @@ mod template;
 
 use contract::kv::Op;
 
-pub use self::supervised::{HostFacts, check_pattern, examine_host, missing_program, run};
+pub use self::supervised::{HostFacts, check_pattern, examine_host, missing_program, run, run_with_setup};
 pub use self::template::{NODE_PLACEHOLDERS, Template, TemplateError};
 use crate::spec::{ClientProtocol, ClientSpec, CommandSpec};
 

@@ -3,6 +3,8 @@
 
 use super::UNAVAILABLE;
 use crate::limit::{Ask, Unfinished};
+use crate::programs::Testbed;
+use crate::spec::CommandSpec;
 use crate::{RunContext, RunResult, RunSpec};
 
 /// The facts of a host that can run commands.
@@ -41,4 +43,17 @@ pub fn missing_program(_: &RunSpec) -> Option<String> {
 /// None.
 pub fn run(_: &RunSpec, _: RunContext, _: &mut Ask<'_>) -> Result<RunResult, Unfinished> {
     panic!("a spec with commands should have been refused: {}", UNAVAILABLE.unwrap_or_default())
+}
+
+/// Always panics.
+///
+/// # Errors
+/// None.
+pub fn run_with_setup(
+    spec: &RunSpec,
+    _: (CommandSpec, &dyn Fn(&mut Testbed)),
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    run(spec, context, exceeded)
 }

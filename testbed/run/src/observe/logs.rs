@@ -66,6 +66,20 @@ impl Logging {
     }
 }
 
+/// The logging of a thread, on its way to the thread that carries out the run.
+pub(crate) struct ThreadLogging(Option<LogLineSink>, Dispatch);
+
+impl ThreadLogging {
+    pub(crate) fn take() -> Self {
+        Self(SINK.take(), tracing::dispatcher::get_default(Dispatch::clone))
+    }
+
+    pub(crate) fn during<T>(self, work: impl FnOnce() -> T) -> T {
+        SINK.set(self.0);
+        tracing::dispatcher::with_default(&self.1, work)
+    }
+}
+
 pub(super) fn begin<M: 'static>(recorder: &Recorder, world: &World<M>, running: fn() -> Option<Address>) {
     let Some(mut echo) = SINK.take() else { return };
     let (recorder, world) = (recorder.clone(), world.clone());

@@ -10,6 +10,7 @@ use contract::{Address, ClientId, GroupId, NodeId, Outcome, Time};
 use sim::World;
 use timeline::{Detail, Recorder, Text, What};
 
+pub(crate) use self::logs::ThreadLogging;
 pub use self::logs::{BadFilter, Filter, Logging};
 pub use crate::compat::record;
 

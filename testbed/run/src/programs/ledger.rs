@@ -65,6 +65,7 @@ pub(crate) type SharedHistoryRecorder<S> = Rc<dyn HistoryRecorder<<S as Spec>::O
 pub(crate) fn ledger_of<S: Spec + 'static>(
     records: &SharedRecords,
     initial: S,
+    consistency: checker::Consistency,
 ) -> (SharedHistoryRecorder<S>, Option<HistoryCheckFn>) {
     let of_store: Rc<dyn HistoryRecorder<Op, Ret>> = Rc::new(SharedRecords::clone(records));
     let is_store = (&initial as &dyn Any).downcast_ref() == Some(&Kv::default());
@@ -75,5 +76,5 @@ pub(crate) fn ledger_of<S: Spec + 'static>(
     }
     let history = Rc::new(RefCell::new(History::default()));
     let own = CustomModelRecorder { records: SharedRecords::clone(records), history: Rc::clone(&history) };
-    (Rc::new(own), Some(model_check(history, initial)))
+    (Rc::new(own), Some(model_check(history, initial, consistency)))
 }

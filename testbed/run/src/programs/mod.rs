@@ -4,12 +4,19 @@
 //! records, the history check and the report are the same as for a protocol.
 
 mod client;
+mod leaks;
 mod ledger;
+mod logs;
+mod messages;
 mod named;
 mod options;
 mod paced;
 mod points;
+mod properties;
 mod replica;
+mod reports;
+mod run_thread;
+mod summary;
 mod system;
 mod transacting;
 mod versions;
@@ -33,6 +40,8 @@ use self::ledger::ledger_of;
 pub use self::named::NamedClient;
 #[cfg(supervises)]
 pub(crate) use self::named::{NamedHistory, judge_recording};
+pub use self::properties::{PropertyResult, States};
+pub use self::summary::SetupSummary;
 use self::system::ProgramCluster;
 pub(crate) use self::system::Supervisor;
 pub use self::versions::{Named, count_versions};
@@ -42,7 +51,7 @@ use crate::harness::Harness;
 use crate::judge::HistoryCheck;
 use crate::limit::{Ask, Unfinished};
 use crate::records::SharedRecords;
-use crate::spec::RunSpec;
+use crate::spec::{CommandSpec, RunSpec};
 
 type BoxedFuture<T> = Pin<Box<dyn Future<Output = T>>>;
 type ServerProgram = Rc<dyn Fn(Node) -> BoxedFuture<Result<(), String>>>;
@@ -61,7 +70,11 @@ pub struct Testbed {
     /// Whether clients run transactions.
     transacts: bool,
     on_tokio: bool,
+    command: Option<CommandSpec>,
     supervisor: Option<Rc<dyn Supervisor>>,
+    properties: Vec<properties::Property>,
+    leaks: leaks::LeakPolicy,
+    message_namer: Option<messages::MessageNamer>,
 }
 
 /// The result of a server's program: `()`, or a `Result` whose error stops the node.
@@ -99,7 +112,11 @@ impl Testbed {
             clients: None,
             transacts: false,
             on_tokio: false,
+            command: None,
             supervisor: None,
+            properties: Vec::new(),
+            leaks: leaks::LeakPolicy::default(),
+            message_namer: None,
         };
         setup(&mut bed);
         bed
@@ -120,6 +137,16 @@ impl Testbed {
         program: impl Fn(Node) -> F + 'static,
     ) {
         self.servers = Some(boxed(program));
+    }
+
+    /// Runs an unmodified binary on each node, instead of a program. `arguments` may have the placeholders of a
+    /// scenario's `cluster.command`, such as `{address}` and `{data}`. This needs the feature `commands` and x86-64 Linux.
+    ///
+    /// # Panics
+    /// If the path has a NUL byte.
+    pub fn command(&mut self, binary: &str, arguments: &str) {
+        let binary = shlex::try_quote(binary).expect("the path of a binary has no NUL byte");
+        self.command.get_or_insert_default().usual.versions = vec![format!("{binary} {arguments}")];
     }
 
     /// Runs all programs on tokio's own runtime, so they can use libraries written for it. Sockets and files must still
@@ -207,7 +234,7 @@ fn join<S: Spec + 'static, F: Future<Output = ()> + 'static>(
     initial: S,
     program: impl Fn(Client<S>) -> F + 'static,
 ) -> (ClientProgram, HistoryCheck) {
-    let (ledger, judge) = ledger_of(records, initial);
+    let (ledger, judge) = ledger_of(records, initial, spec.consistency());
     let budget = Budget { steps: spec.checks.steps };
     let judge =
         judge.map_or_else(|| HistoryCheck::new(spec, true), |judge| HistoryCheck::Model(judge, budget));
@@ -232,7 +259,7 @@ pub fn check_options(setup: &dyn Fn(&mut Testbed), options: &serde_json::Value) 
 /// If a limit was reached.
 ///
 /// # Panics
-/// If the setup names no servers or no clients.
+/// If the setup names no servers.
 pub fn run(
     spec: &RunSpec,
     setup: &dyn Fn(&mut Testbed),
@@ -240,7 +267,9 @@ pub fn run(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    run_on(Harness::new(spec, context, 0, program::who_runs), setup, model, exceeded)
+    run_thread::on_own_thread(spec.seed, || {
+        run_on(Harness::new(spec, context, 0, program::who_runs), setup, model, exceeded)
+    })
 }
 
 pub(crate) fn run_on(
@@ -250,9 +279,11 @@ pub(crate) fn run_on(
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
     let mut bed = Testbed::set_up(setup, &harness.spec.system.options);
-    let join = bed.clients.take().expect("the testbed setup must call `bed.clients(…)` or `bed.requests(…)`");
-    let (clients, judge) = join(&harness.spec, &harness.records);
-    harness.judge = judge;
+    let clients = bed.clients.take().map(|join| {
+        let (clients, judge) = join(&harness.spec, &harness.records);
+        harness.judge = judge;
+        clients
+    });
     let programs = ProgramCluster::new(&harness, bed, clients, model);
     harness.run(programs, exceeded)
 }

@@ -3,27 +3,29 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::sync::Arc;
 
-use contract::{
-    Address, Control, FailureModel, GroupId, LogShape, Membership, NodeId, Observer as _, Role, Seed, Time,
-    WireSize,
-};
-use program::{Machine, Packet, Runtime, Shared};
+use contract::{Address, Control, FailureModel, Membership, NodeId, Role, Seed, Time, WireSize};
+use program::{Machine, Packet, Runtime, Shared, WatchedRun};
 use sim::fault::Fault;
 use sim::{Event, Injected, World};
 
 use super::points::FaultPoints;
-use super::replica::NoReplica;
+use super::reports::ReportInbox;
 use super::versions::ServerVersions;
-use super::{ClientProgram, Testbed};
+use super::{ClientProgram, Testbed, messages};
 use crate::harness::Harness;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Stop, Wake};
-use crate::panics::{self, Caught};
-use crate::report::{Finding, Fired};
+use crate::panics::Caught;
+use crate::report::{Finding, Fired, Verdict};
 use crate::spec::RunSpec;
 use crate::system::{SystemUnderTest, inject, node_taken_down};
-use crate::watch::Watch;
+
+const NO_TOKIO_NET: [&str; 2] = [
+    "Use `seedbed::net`. Clients of hyper and tonic take `seedbed::net::Connector`.",
+    "If a dependency opens the socket, run the binary with `bed.command(…)`.",
+];
 
 /// The owner of real processes that stand behind the programs.
 pub(crate) trait Supervisor {
@@ -48,7 +50,7 @@ pub(super) struct ProgramCluster {
     world: World<Packet>,
     shared: Rc<Shared>,
     versions: ServerVersions,
-    program_of_clients: ClientProgram,
+    program_of_clients: Option<ClientProgram>,
     /// The nodes that are up.
     nodes: Vec<Option<Machine>>,
     clients: Vec<Machine>,
@@ -59,8 +61,8 @@ pub(super) struct ProgramCluster {
     /// The packets that have arrived from other nodes, and their size.
     peer_messages: u64,
     peer_bytes: u64,
-    /// Receives the states that nodes report.
-    watch: Rc<Watch<NoReplica>>,
+    reports: Rc<ReportInbox>,
+    watched: Option<Arc<WatchedRun>>,
     points: Rc<FaultPoints>,
     /// Runs the programs, if they are written for tokio.
     runtime: Option<Runtime>,
@@ -71,13 +73,14 @@ impl ProgramCluster {
     pub(super) fn new(
         harness: &Harness<Packet>,
         bed: Testbed,
-        program_of_clients: ClientProgram,
+        program_of_clients: Option<ClientProgram>,
         failure_model: FailureModel,
     ) -> Self {
         let (spec, world) = (Rc::clone(&harness.spec), harness.world.clone());
-        let watch = harness.watch(GroupId(0), LogShape::None);
         let config = &spec.world;
-        let Testbed { servers, first, later, on_tokio, supervisor, .. } = bed;
+        let Testbed { servers, first, later, on_tokio, supervisor, properties, leaks, message_namer, .. } =
+            bed;
+        message_namer.into_iter().for_each(|namer| messages::install(&world, namer));
         let servers = servers.expect("the testbed setup must call `bed.servers(…)`");
         let versions = ServerVersions::new((first, servers), later, config.nodes);
         let (shared, runtime) = if on_tokio {
@@ -86,14 +89,16 @@ impl ProgramCluster {
         } else {
             (Shared::new(spec.seed, config.nodes, harness.clients), None)
         };
-        let watch = Rc::new(watch);
-        let listener = Rc::clone(&watch);
-        shared.listen(Some(Rc::new(move |node, before, after| listener.stepped(node, before, after, &[]))));
+        let reports = ReportInbox::open(harness, &shared, properties, leaks);
+        // A supervisor notices a spinning command itself. The reader of a trace may hold a run up for any time.
+        let watched =
+            (supervisor.is_none() && !harness.is_traced).then(|| shared.watch(&spec.scenario, spec.seed));
         let points = Rc::new(FaultPoints::new(harness));
         shared.decide(Some(Rc::<FaultPoints>::clone(&points)));
         Self {
             shared,
-            watch,
+            reports,
+            watched,
             points,
             versions,
             program_of_clients,
@@ -115,12 +120,12 @@ impl ProgramCluster {
         let machine =
             Machine::start(&self.shared, node.into(), self.world.env(node), Some(self.world.fs(node)));
         let program = self.versions.program(node)(machine.node());
-        let (stopped, watch) = (Rc::clone(&self.stopped), Rc::clone(&self.watch));
+        let (stopped, reports) = (Rc::clone(&self.stopped), Rc::clone(&self.reports));
         self.nodes[node.slot()] = Some(machine.clone());
         machine.run(async move {
             if let Err(error) = program.await {
                 stopped.borrow_mut().insert(node, error);
-                watch.stopped(node);
+                reports.stopped(node);
             }
         });
     }
@@ -146,7 +151,7 @@ impl SystemUnderTest for ProgramCluster {
         }
         for client in (1..=self.client_count).map(contract::ClientId) {
             let machine = Machine::start(&self.shared, client.into(), self.world.env(client), None);
-            machine.run((self.program_of_clients)(machine.node()));
+            self.program_of_clients.iter().for_each(|program| machine.run(program(machine.node())));
             self.clients.push(machine);
         }
     }
@@ -183,7 +188,11 @@ impl SystemUnderTest for ProgramCluster {
     }
 
     fn finding(&self) -> Option<Finding> {
-        self.watch.finding().or_else(|| self.supervisor.as_ref()?.finding())
+        self.reports.finding().or_else(|| self.supervisor.as_ref()?.finding())
+    }
+
+    fn last_verdict(&self) -> Option<Verdict> {
+        self.reports.last_verdict()
     }
 
     fn needs_overtime(&self, now: Time) -> bool {
@@ -195,7 +204,7 @@ impl SystemUnderTest for ProgramCluster {
     }
 
     fn measure(&self, sample: &mut Sample) {
-        sample.seen = self.watch.seen();
+        sample.seen = self.reports.watch.seen();
         (sample.seen.peer_messages, sample.seen.peer_bytes) = (self.peer_messages, self.peer_bytes);
         self.shared.carried_out().iter().for_each(|control| sample.seen.count_done(control));
     }
@@ -216,22 +225,25 @@ impl SystemUnderTest for ProgramCluster {
     fn close(&mut self) {
         self.supervisor.iter().for_each(|supervisor| supervisor.close());
         // `shared` holds callbacks that point back to the simulated world. Clear them to break the `Rc` cycles.
-        self.shared.listen(None);
+        self.reports.close(&self.shared);
         self.shared.decide(None);
-        self.watch.close();
+        self.watched = None;
     }
 
     fn finding_of_panic(&self, panic: &Caught) -> Finding {
-        // After a task panics, tokio raises a second panic. Report the task's panic instead.
-        let of_task =
-            panics::before_the_last().filter(|_| panic.message.starts_with("a spawned task panicked"));
-        let panic = of_task.as_ref().unwrap_or(panic);
         let who =
             program::who_panicked().map(|node| match node.id().and_then(|node| self.versions.name(node)) {
                 Some(version) => format!("{node} as {version}"),
                 None => node.to_string(),
             });
-        panic.finding(who, self.world.now())
+        let mut finding = panic.finding(who, self.world.now());
+        // Tokio advises to call `enable_io`. But the runtime is ours, and real sockets would leave the simulation.
+        if panic.message.contains("`enable_io`") {
+            finding.message.truncate(finding.message.len() - panic.message.len());
+            finding.message += "`tokio::net` has only real sockets";
+            finding.evidence = NO_TOKIO_NET.map(str::to_owned).into();
+        }
+        self.reports.leak().unwrap_or(finding)
     }
 
     fn fired(&self) -> Vec<Fired> {
@@ -274,7 +286,7 @@ impl FaultTarget for ProgramCluster {
         let Some(node) = node_taken_down(fault) else { return inject(&self.world, fault) };
         self.nodes[node.slot()].take().iter().for_each(Machine::end);
         self.stopped.borrow_mut().remove(&node);
-        self.watch.went_down(node);
+        self.reports.went_down(node);
         self.supervisor.iter().for_each(|supervisor| supervisor.before_down(node));
         let injected = inject(&self.world, fault);
         self.supervisor.iter().for_each(|supervisor| supervisor.after_down(node, fault));

@@ -134,4 +134,7 @@ pub struct OutputPatterns {
     pub fail: Vec<String>,
     /// A situation is reached, by its name.
     pub sometimes: BTreeMap<String, String>,
+    /// Whether the states that nodes publish must become equal.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub converges: bool,
 }

@@ -16,6 +16,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
+use checker::Consistency;
 use contract::{Bugs, ClientId, Membership, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
 use sim::config::{WorldConfig, WorldSettings};
@@ -103,6 +104,9 @@ pub struct RunSpec {
     /// quarter of the remaining run, but at most a second.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warm_up: Option<Duration>,
+    /// The bound of the history check `stale-bounded`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub staleness: Option<Duration>,
     /// No fault strikes or lasts beyond this moment.
     pub quiet_from: Time,
     /// The budget of events.
@@ -183,6 +187,7 @@ impl RunSpec {
             expectations: Vec::new(),
             until,
             warm_up: None,
+            staleness: None,
             quiet_from: until,
             events: u64::MAX,
         }
@@ -267,6 +272,13 @@ impl RunSpec {
     /// How many keys all clients preload.
     pub(crate) fn preloaded_keys(&self) -> u64 {
         (1..=self.world.clients).map(|client| self.preloads_of(ClientId(client))).sum()
+    }
+
+    /// The model that operations must keep. Transactions have an isolation level instead.
+    pub(crate) fn consistency(&self) -> Consistency {
+        let named =
+            Consistency::NAMED.iter().find(|(_, name)| *name == self.checks.history).map(|(it, _)| *it);
+        self.staleness.map(Consistency::StaleBounded).or(named).unwrap_or_default()
     }
 
     /// The end of the preload and the warm-up.

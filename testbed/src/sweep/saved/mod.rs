@@ -107,7 +107,12 @@ impl SweepStore {
             .get_mut(signature)
             .expect("Sweep::add should have stored details for this violation's signature");
         let spec = || sweep.work.spec_again(totals.scenario, record.seed());
-        let saved = self.folder.keep(&mut details.replays, totals.scenario.source(), digest, spec);
+        let source = totals.scenario.source();
+        let replay = |spec| {
+            let of_child = sweep.work.ask_child(&spec, Some(source)).and_then(Result::ok);
+            of_child.unwrap_or_else(|| crate::replay::SavedRun::record(source.clone(), spec))
+        };
+        let saved = self.folder.keep_recorded(&mut details.replays, digest, spec, replay);
         let finding = totals.finding(signature);
         if finding.group.seeds == 1 {
             observer.on_finding(finding);

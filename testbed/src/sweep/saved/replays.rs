@@ -62,6 +62,16 @@ impl ReplayFolder {
         digest: Digest,
         spec: impl FnOnce() -> RunSpec,
     ) -> Result<(), ReplayError> {
+        self.keep_recorded(replays, digest, spec, |spec| SavedRun::record(source.clone(), spec))
+    }
+
+    pub(super) fn keep_recorded(
+        &self,
+        replays: &mut SavedReplays,
+        digest: Digest,
+        spec: impl FnOnce() -> RunSpec,
+        record: impl FnOnce(RunSpec) -> SavedRun,
+    ) -> Result<(), ReplayError> {
         if replays.attempts >= REPLAYS_PER_FINDING {
             return Ok(());
         }
@@ -70,7 +80,7 @@ impl ReplayFolder {
         let (seed, path) = (spec.seed, self.path.join(file_name(&spec, digest)));
         if !matches!(ReplayFile::load_with_commands(&path), Ok(ReplayFile::Run(saved)) if saved.spec == spec)
         {
-            let replay = SavedRun { seedbed: self.version.clone(), ..SavedRun::record(source.clone(), spec) };
+            let replay = SavedRun { seedbed: self.version.clone(), ..record(spec) };
             if let Err(error) = replay.save(&path) {
                 replays.lost.get_or_insert(Box::new(UnsavedReplay { error: error.to_string(), replay }));
                 return Err(error);

@@ -454,6 +454,43 @@ impl ConnectionHandle {
         }
     }
 
+    pub(in crate::net) fn poll_readable(&self, context: &Context<'_>) -> Poll<()> {
+        let status = self.status();
+        if status.waiting.is_some() || status.is_read_closed {
+            return Poll::Ready(());
+        }
+        self.side.borrow_mut().reader = Some(context.waker().clone());
+        Poll::Pending
+    }
+
+    pub(in crate::net) fn poll_writable(&self, context: &Context<'_>) -> Poll<()> {
+        let status = self.status();
+        if status.has_room || status.is_write_closed {
+            return Poll::Ready(());
+        }
+        self.side.borrow_mut().writer = Some(context.waker().clone());
+        Poll::Pending
+    }
+
+    /// Whether one write takes several buffers, as `writev` does.
+    pub(super) fn gathers(&self) -> bool {
+        self.node.0.env.behaves_as_linux()
+    }
+
+    pub(super) fn poll_write_vectored(
+        &self,
+        context: &Context<'_>,
+        parts: &[io::IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
+        let mut data = Vec::new();
+        for part in
+            parts.iter().filter(|part| !part.is_empty()).take(if self.gathers() { usize::MAX } else { 1 })
+        {
+            data.extend_from_slice(&part[..part.len().min(WINDOW - data.len())]);
+        }
+        self.poll_write(context, &data)
+    }
+
     pub(in crate::net) fn poll_read(
         &self,
         context: &Context<'_>,

@@ -79,7 +79,9 @@ impl GuestMachine {
 impl GuestProcess {
     async fn read_output(&self, run: &CommandRun, answers: bool) {
         while let Some(line) = self.child.stdout.line().await {
-            match answers.then(|| serde_json::from_str(&line).ok()).flatten() {
+            let object: Option<Map<String, Value>> =
+                answers.then(|| serde_json::from_str(&line).ok()).flatten();
+            match object.filter(|object| !object.contains_key(super::reports::REPORT_FIELD)) {
                 Some(answer) => self.answers.borrow_mut().push_back(answer),
                 None => run.record_line(&Node::current(), &line),
             }

@@ -7,6 +7,7 @@ mod machine;
 mod maelstrom;
 mod node;
 mod output;
+mod reports;
 mod writes;
 
 use std::cell::RefCell;
@@ -18,6 +19,7 @@ use std::rc::{Rc, Weak};
 use contract::{FailureModel, NodeId, Time};
 use process::{Linux, MappedFiles};
 use program::Packet;
+use serde_json::Value;
 use sim::World;
 use sim::fault::Fault;
 use timeline::Recorder;
@@ -31,16 +33,16 @@ pub use self::output::check_pattern;
 use self::writes::WriteLedger;
 use crate::limit::{Ask, Exceeded, Unfinished};
 use crate::nemesis::Wake;
-use crate::programs::{self, Supervisor, Testbed};
+use crate::programs::{self, States, Supervisor, Testbed};
 use crate::report::{Finding, GuestReport, Verdict};
-use crate::spec::ClientProtocol;
+use crate::spec::{ClientProtocol, CommandSpec};
 use crate::{Harness, RunContext, RunResult, RunSpec};
 
 /// Why a run of commands ends before its time.
 enum EarlyEnd {
     Finding(Finding),
     Limit(Exceeded),
-    /// A client gave an answer that means nothing. That is no fault of the system under test.
+    /// A client gave an answer, or a node a report, that means nothing. That is no fault of the system under test.
     BadAnswer(String),
 }
 
@@ -60,6 +62,8 @@ struct CommandRun {
     /// See [`RunContext::cores`].
     cores: Option<PathBuf>,
     maelstrom: Option<MaelstromRun>,
+    /// Whether the clients are programs of a test, and not those of the spec.
+    has_own_clients: bool,
 }
 
 #[derive(Default)]
@@ -92,13 +96,15 @@ impl CommandRun {
 
     /// The last failure of a client, and a hint at the usual mistakes.
     fn reason_for_silence(&self) -> String {
-        let why = self.client_failure.borrow().clone().unwrap_or_else(|| "every one timed out".to_owned());
+        let usual = if self.has_own_clients { "every one failed" } else { "every one timed out" };
+        let why = self.client_failure.borrow().clone().unwrap_or_else(|| usual.to_owned());
         let client = &self.expander.commands.client;
         let addresses =
             self.nodes.borrow().get(&NodeId(1)).map(|state| state.listening.clone()).unwrap_or_default();
         let addresses = Vec::from_iter(addresses.iter().map(ToString::to_string)).join(" and ");
         match (
-            matches!(client.speaks, ClientProtocol::Lines | ClientProtocol::Maelstrom),
+            !self.has_own_clients
+                && matches!(client.speaks, ClientProtocol::Lines | ClientProtocol::Maelstrom),
             addresses.is_empty(),
         ) {
             (true, _) if self.client_failure.borrow().is_none() => format!("{why}; is each answer flushed?"),
@@ -190,6 +196,30 @@ impl Supervisor for CommandRun {
 /// # Panics
 /// If the spec has no commands, or they would not pass [`check`](super::check).
 pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Result<RunResult, Unfinished> {
+    supervise(spec, None, context, exceeded)
+}
+
+/// Like [`run`], for a setup that has named a [command](Testbed::command). The setup has the clients and the properties.
+///
+/// # Errors
+/// As [`run`].
+pub fn run_with_setup(
+    spec: &RunSpec,
+    (command, setup): (CommandSpec, &dyn Fn(&mut Testbed)),
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    let mut spec = spec.clone();
+    spec.system.commands = Some(Box::new(command));
+    supervise(&spec, Some(setup), context, exceeded)
+}
+
+fn supervise(
+    spec: &RunSpec,
+    own_setup: Option<&dyn Fn(&mut Testbed)>,
+    context: RunContext,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
     let (expander, keeps_output, cores) = (Expander::new(spec), context.keep_disks, context.cores.clone());
     let maelstrom = MaelstromRun::of(spec);
     let harness = match maelstrom {
@@ -212,13 +242,21 @@ pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Resul
         early_end: RefCell::default(),
         cores,
         maelstrom,
+        has_own_clients: own_setup.is_some(),
     });
     let setup = |bed: &mut Testbed| {
         let versions = (0..run.expander.commands.versions()).map(|version| {
             let run = Rc::clone(&run);
             (format!("version {}", version + 1), move |node| node::run(Rc::clone(&run), node, version))
         });
-        if spec.sql.is_some() {
+        if run.expander.commands.output.converges {
+            bed.eventually("equal states", |states: &States<Value>| {
+                states.values().all(|it| Some(it) == states.values().next())
+            });
+        }
+        if let Some(setup) = own_setup {
+            setup(bed);
+        } else if spec.sql.is_some() {
             clients::add_sql_clients(bed, &run);
         } else if run.maelstrom.is_some() {
             maelstrom::add_clients(bed, &run);

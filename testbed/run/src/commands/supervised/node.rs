@@ -29,8 +29,10 @@ pub(super) async fn run(run: Rc<CommandRun>, node: Node, version: usize) -> Resu
     let main = &commands.versions[version.min(commands.versions.len() - 1)];
     let mut processes = Vec::new();
     for text in [main].into_iter().chain(&commands.beside) {
-        let answers =
-            processes.is_empty() && client.speaks == ClientProtocol::Lines && client.command.is_none();
+        let answers = processes.is_empty()
+            && client.speaks == ClientProtocol::Lines
+            && client.command.is_none()
+            && !run.has_own_clients;
         let command = run.expander.command(text, id);
         let is_relayed = processes.is_empty() && run.maelstrom.is_some();
         let process =

@@ -9,7 +9,7 @@ use program::Node;
 use regex_lite::Regex;
 use timeline::What;
 
-use super::{CommandRun, EarlyEnd};
+use super::{CommandRun, EarlyEnd, reports};
 use crate::hash::mix_bytes;
 use crate::limit::{Exceeded, GuestResource};
 use crate::report::{Finding, lasting};
@@ -123,6 +123,15 @@ impl CommandRun {
         let (machine, output) =
             (node.id().map_or(ClientId(node.number()).into(), Address::Node), &self.output);
         node.note(&[mix_bytes(0, line.as_bytes())], || format!("prints {}", shown(line)));
+        match reports::pass_on(node, line) {
+            // The timeline shows a report's meaning, and a node's last output should not drown in them.
+            Ok(true) => return,
+            Ok(false) => {}
+            Err(why) => self.end(EarlyEnd::BadAnswer(format!(
+                "{node} printed an invalid report: {why}: {}",
+                shown(line)
+            ))),
+        }
         self.recorder
             .with(|timeline| timeline.push(self.now(), Some(machine), What::Log(Rc::new(shown(line)))));
         if output.store(machine, self.now(), line) > OUTPUT_BYTES_MAX {

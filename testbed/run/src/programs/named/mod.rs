@@ -80,13 +80,13 @@ impl Testbed {
             .unwrap_or_else(|| panic!("there is no model `{model}`; `seedbed list models` shows them"));
         self.clients = Some(Box::new(move |spec, records| {
             let (history, only) = (Rc::new(NamedHistory::new(records)), spec.only.clone());
-            let judged = Rc::clone(&history);
+            let (judged, consistency) = (Rc::clone(&history), spec.consistency());
             let client = move |node: Node| -> super::BoxedFuture<()> {
                 let only = only.as_ref().map(|only| arrivals_of_client(only, ClientId(node.number())));
                 Box::pin(program(NamedClient { node, history: Rc::clone(&history), only, arrived: 0 }))
             };
             let judge = move |budget, recorder: &Recorder, _: &mut crate::limit::Ask<'_>| {
-                Ok(judge_recording(&judged.take(model), (model, &[]), budget, recorder).0)
+                Ok(judge_recording(&judged.take(model), (model, consistency, &[]), budget, recorder).0)
             };
             (Box::new(client), HistoryCheck::Model(Box::new(judge), Budget { steps: spec.checks.steps }))
         }));

@@ -1,10 +1,10 @@
 //! Judges a recording by a model of `seedbed check`.
 
-use checker::Budget;
 use checker::formats::{FormatError, Kind, Record, Recording};
 use checker::isolation::{IsolationLevel, Question};
 use checker::models::{AnyModel, Model, TransactionModel};
 use checker::rules::Flaw;
+use checker::{Budget, Consistency};
 use timeline::{Blame, Recorder};
 
 use crate::judge::{anomaly_finding, violation_finding};
@@ -14,15 +14,16 @@ use crate::words::shown;
 /// A verdict, with the checker's own account of a violation.
 type Judgement = (Verdict, Option<Flaw>);
 
-/// Judges the history of a run. Transactions must keep each of `levels`, or else their model's own.
+/// Judges the history of a run. An object must keep `consistency`. Transactions must keep each of `levels`, or else their
+/// model's own.
 pub(crate) fn judge_recording(
     recording: &Recording,
-    (model, levels): (AnyModel, &[IsolationLevel]),
+    (model, consistency, levels): (AnyModel, Consistency, &[IsolationLevel]),
     budget: Budget,
     recorder: &Recorder,
 ) -> Judgement {
     let judged = match model {
-        AnyModel::Object(model) => judge_object(recording, model, budget, recorder),
+        AnyModel::Object(model) => judge_object(recording, (model, consistency), budget, recorder),
         AnyModel::Transactions(model) => {
             let own = [model.level.into()];
             let levels = if levels.is_empty() { &own } else { levels };
@@ -44,11 +45,11 @@ fn inconclusive(what: impl ToString) -> Judgement {
 
 fn judge_object(
     recording: &Recording,
-    model: &Model,
+    (model, consistency): (&Model, Consistency),
     budget: Budget,
     recorder: &Recorder,
 ) -> Result<Judgement, FormatError> {
-    Ok(match model.judge(recording, budget)?.verdict {
+    Ok(match model.judge_weak(recording, consistency, budget)?.verdict {
         checker::Verdict::Violation(violation) => (
             Verdict::Violation(violation_finding(&violation, recorder)),
             Some(Flaw::Object(violation.reason.clone())),

@@ -165,6 +165,7 @@ impl ShardedSweep {
             timeout: plan.timeout,
             memory: plan.memory,
             require_sometimes: plan.require_sometimes,
+            isolation: Vec::new(),
         })
     }
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use checker::Budget;
 use checker::rules::{Flaw, OutcomeCounts, SetStatistics, overlooked_by_maelstrom};
+use checker::{Budget, Consistency};
 use timeline::Recorder;
 
 use crate::commands::supervised::CommandRun;
@@ -26,7 +26,12 @@ pub(super) fn judge(run: &CommandRun, budget: Budget, recorder: &Recorder) -> Ve
         (run.maelstrom(), report(run).expect("the run speaks Maelstrom's protocol"));
     let (model, history) = (maelstrom.workload.model(), &figures.history);
     let (mut verdict, flaw) = match maelstrom.busy_clients.get() {
-        0 => judge_recording(history, (model, &maelstrom.settings.levels), budget, recorder),
+        0 => judge_recording(
+            history,
+            (model, Consistency::Linearizable, &maelstrom.settings.levels),
+            budget,
+            recorder,
+        ),
         // An ordinary read would pass for a final one.
         _ => (Verdict::Inconclusive { what: "the run ended before its clients did".to_owned() }, None),
     };

@@ -9,14 +9,14 @@
 //!   ([`CrashPanicPayload`]). The tasks of a paused machine keep running, but their sends are deferred.
 //! - `select!` draws from the seed. Like the rest, this needs the hooks that tokio has under `--cfg tokio_unstable`.
 
+mod blocking_pool;
+
 use std::cell::{Cell, RefCell};
 use std::fmt;
 use std::future::Future;
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::pin::{Pin, pin};
 use std::rc::Rc;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
@@ -26,7 +26,9 @@ use tokio::runtime::{Builder, Handle, LocalOptions, LocalRuntime};
 use tokio::task::{AbortHandle, Id, spawn_local};
 use tokio::time::{Instant, Sleep};
 
+use self::blocking_pool::BlockingPool;
 use crate::collections::HashMap;
+use crate::intercept::thread::{Clocks, fix_clocks};
 use crate::machine::Node;
 use crate::packet::Packet;
 use crate::task::BoxedTask;
@@ -49,6 +51,10 @@ pub(crate) struct MachineTasks {
 /// hook, and still counts it as notified (`Context::run_task` in its `scheduler/current_thread`). So no waker queues it again, and
 /// it is dropped with the runtime. The test `crash_stops_spawned_tokio_tasks` checks that tokio behaves like this.
 struct CrashPanicPayload;
+
+/// Unwinds from tokio's hook after a task has panicked. Tokio's own way to stop drops all tasks within the poll. Their
+/// destructors then cause further panics, and send in an order that no seed decides.
+struct TaskPanicPayload;
 
 /// Tasks spawned while the runtime was not running, with their owners.
 #[derive(Default)]
@@ -111,12 +117,17 @@ fn with_clock_sync(work: impl FnOnce(&ClockSync)) {
     CLOCK_SYNC.with_borrow(|clock_sync| clock_sync.as_deref().map(work));
 }
 
+/// Tells the runtime of a panic on this thread. Tokio catches it, so a panic hook must call this.
+pub fn note_panic() {
+    // The hook may run while the thread exits.
+    let _ =
+        CLOCK_SYNC.try_with(|clock_sync| clock_sync.borrow().iter().for_each(|it| it.has_panicked.set(true)));
+}
+
 /// Tokio's runtime in a world.
 pub struct Runtime {
     tokio: LocalRuntime,
     clock_sync: Rc<ClockSync>,
-    /// A program has started a thread.
-    has_started_thread: Arc<AtomicBool>,
 }
 
 impl Drop for Runtime {
@@ -140,6 +151,10 @@ struct ClockSync {
     alarm: RefCell<Pin<Box<Sleep>>>,
     /// Schedules another call of [`ClockSync::poll`].
     waker: RefCell<Waker>,
+    blocking_pool: BlockingPool,
+    /// Whether the task that is being polled has panicked, and whether it has ended.
+    has_panicked: Cell<bool>,
+    has_ended: Cell<bool>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -155,17 +170,18 @@ enum RuntimeState {
 
 impl Runtime {
     pub(crate) fn new(world: &World<Packet>, seed: Seed, spawn_queue: Rc<SpawnQueue>) -> Self {
-        let has_started_thread = Arc::new(AtomicBool::new(false));
-        let flag = Arc::clone(&has_started_thread);
         let mut builder = Builder::new_current_thread();
         builder.enable_time().start_paused(true);
-        builder.on_thread_start(move || flag.store(true, Ordering::Relaxed));
+        let blocking_pool = BlockingPool::install(&mut builder);
         builder.on_thread_park(|| with_clock_sync(ClockSync::about_to_wait));
         builder.on_thread_unpark(|| with_clock_sync(ClockSync::has_waited));
         install_hooks(&mut builder, seed);
+        // Tokio takes the origin of its clock from the standard one.
+        fix_clocks(Some(Clocks::default()));
         let tokio = builder
             .build_local(LocalOptions::default())
             .expect("building a tokio runtime without I/O drivers cannot fail");
+        fix_clocks(None);
         let (origin, alarm) = {
             let _context = tokio.enter();
             (Instant::now(), Box::pin(tokio::time::sleep(Duration::ZERO)))
@@ -179,14 +195,17 @@ impl Runtime {
             state: Cell::new(RuntimeState::Starting),
             alarm: RefCell::new(alarm),
             waker: RefCell::new(Waker::noop().clone()),
+            blocking_pool,
+            has_panicked: Cell::new(false),
+            has_ended: Cell::new(false),
         };
-        Self { tokio, clock_sync: Rc::new(clock_sync), has_started_thread }
+        Self { tokio, clock_sync: Rc::new(clock_sync) }
     }
 
     /// Advances to the next event that the caller must dispatch, as [`World::next`] does.
     ///
     /// # Panics
-    /// If a program started a thread.
+    /// If a task panics.
     pub fn next(&self, until: Time) -> Option<Event<Packet>> {
         let world = &self.clock_sync.world;
         loop {
@@ -221,11 +240,6 @@ impl Runtime {
                 resume_unwind(unwound);
             }
         }
-        assert!(
-            !self.has_started_thread.load(Ordering::Relaxed),
-            "a program started a thread through `spawn_blocking` or `tokio::fs`, which makes the run nondeterministic. \
-             Use `seedbed::fs` for files"
-        );
     }
 }
 
@@ -308,10 +322,7 @@ impl ClockSync {
 /// Installs the hooks that track tasks, and seeds tokio's random generator.
 #[cfg(tokio_unstable)]
 fn install_hooks(builder: &mut Builder, seed: Seed) {
-    use tokio::runtime::{RngSeed, UnhandledPanic};
-
-    builder.rng_seed(RngSeed::from_bytes(&seed.0.to_le_bytes()));
-    builder.unhandled_panic(UnhandledPanic::ShutdownRuntime);
+    builder.rng_seed(tokio::runtime::RngSeed::from_bytes(&seed.0.to_le_bytes()));
     builder.on_task_spawn(|task| {
         with_clock_sync(|clock_sync| {
             if let Some(node) = running() {
@@ -325,12 +336,25 @@ fn install_hooks(builder: &mut Builder, seed: Seed) {
             if owner.iter().flat_map(|node| &node.0.tokio).any(|tasks| tasks.has_crashed.get()) {
                 resume_unwind(Box::new(CrashPanicPayload));
             }
+            clock_sync.has_panicked.set(false);
+            clock_sync.has_ended.set(false);
             set_current(owner);
+        });
+    });
+    builder.on_after_task_poll(|_| {
+        with_clock_sync(|clock_sync| {
+            clock_sync.blocking_pool.finish_work();
+            // A task that goes on has caught its panic.
+            if clock_sync.has_panicked.get() && clock_sync.has_ended.get() {
+                resume_unwind(Box::new(TaskPanicPayload));
+            }
+            set_current(None);
         });
     });
     builder.on_task_terminate(|task| {
         with_clock_sync(|clock_sync| {
             let gone = clock_sync.owners.borrow_mut().remove(&task.id());
+            clock_sync.has_ended.set(true);
             drop(gone);
         });
     });

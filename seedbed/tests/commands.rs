@@ -1,0 +1,82 @@
+//! A binary as the server of a test, with clients and properties in Rust.
+
+#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+
+use std::io::Write as _;
+
+use seedbed::testbed::commands::examine_host;
+use seedbed::testbed::scenario::Scenario;
+use seedbed::testbed::{RunContext, Seed, Verdict, run_spec};
+use seedbed::{States, Testbed};
+use serde_json::Value;
+
+use crate::failures::{assert_mentions, calm, failure_of};
+
+fn can_supervise() -> bool {
+    let Err(why) = examine_host() else { return true };
+    assert!(std::env::var_os("SEEDBED_SKIP_NONE").is_none(), "{why}");
+    let _ = writeln!(std::io::stderr(), "skipped: {why}");
+    false
+}
+
+/// The arguments of a shell that prints these lines and stays.
+fn printing(lines: &[&str]) -> String {
+    let echoes = lines.iter().map(|line| format!("echo \"{}\"; ", line.replace('"', "\\\"")));
+    format!("-c '{}sleep 99'", String::from_iter(echoes))
+}
+
+fn shell(lines: &'static [&str]) -> impl Fn(&mut Testbed) + Send + Sync {
+    move |bed| {
+        bed.command("/bin/sh", &printing(lines));
+        bed.always("small", |states: &States<Value>| {
+            states.values().all(|state| state["id"].as_u64() < Some(4))
+        });
+    }
+}
+
+#[test]
+fn command_publishes_states_and_reports_its_log() {
+    const PUBLISH: &str = r#"{"seedbed": "publish", "state": {"id": {id}}}"#;
+    const APPEND: &str = r#"{"seedbed": "appended", "index": 1, "term": 1, "content": {id}}"#;
+    if !can_supervise() {
+        return;
+    }
+    calm("commands::three").run(shell(&[PUBLISH]));
+    assert_mentions(
+        &failure_of(calm("commands::four").nodes(4), shell(&[PUBLISH])),
+        &["`small` does not hold", r#"{"id":4}"#],
+    );
+    assert_mentions(&failure_of(calm("commands::log"), shell(&[APPEND])), &["hold different commands"]);
+    let why = failure_of(calm("commands::invalid"), shell(&[r#"{"seedbed": "committed", "index": 1}"#]));
+    assert_mentions(&why, &["invalid report", "missing field `term`"]);
+}
+
+#[test]
+fn missing_binary_fails_the_test() {
+    if can_supervise() {
+        assert_mentions(
+            &failure_of(calm("commands::missing"), |bed| bed.command("/no/server", "")),
+            &["no run reached a verdict"],
+        );
+    }
+}
+
+#[test]
+fn scenario_can_demand_that_published_states_become_equal() {
+    let verdict = |state: &str| {
+        let command =
+            format!("sh {}", printing(&[&format!(r#"{{"seedbed": "publish", "state": {state} }}"#)]));
+        let text = format!(
+            "name = \"x\"\n[budget]\ntime = \"1s\"\n[[workload]]\nkind = \"kv\"\nrate = 0.001\n[cluster]\ncommand = {command:?}\n\
+             client = {{ speaks = \"redis\", port = 9 }}\noutput.converges = true"
+        );
+        let spec = Scenario::parse("x.toml", &text, &[]).and_then(|it| it.spec(Seed(0), None));
+        run_spec(&spec.unwrap_or_else(|error| panic!("{error}")), RunContext::default()).report.verdict
+    };
+    if can_supervise() {
+        assert_eq!(verdict("5"), Verdict::Ok);
+        assert!(
+            matches!(verdict("{id}"), Verdict::Violation(finding) if finding.signature == "eventually/equal states")
+        );
+    }
+}
