@@ -1,9 +1,12 @@
 //! The `seedbed` command line with guests: libraries by other authors that a scenario can name as its protocol or
 //! program.
 
+mod chitchat;
 mod noraft;
 mod openraft;
+mod redb;
 mod register;
+mod tonic;
 
 use std::process::ExitCode;
 
@@ -12,6 +15,8 @@ use host::small::Adapted;
 use crate::noraft::Noraft;
 use crate::openraft::Variant;
 use crate::register::ReadMode;
+
+seedbed::intercept_std!();
 
 fn main() -> ExitCode {
     cli::count_memory(allocator::held);
@@ -42,5 +47,12 @@ fn main() -> ExitCode {
             "the axum service with a bug: a server reads its own copy",
             register::cluster(ReadMode::Own),
         ),
+        cli::program(
+            "chitchat",
+            "the crate chitchat 0.13: gossip of keys that their owners delete",
+            chitchat::cluster,
+        ),
+        cli::program("redb", "the crate redb 4: an embedded store on the simulated disk", redb::cluster),
+        cli::program("tonic", "the crate tonic 0.14: its health service, and clients of it", tonic::cluster),
     ])
 }

@@ -1,7 +1,7 @@
 //! The log and the vote: one file of checksummed records, mirrored in memory.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::io;
 use std::ops::RangeBounds;
@@ -11,6 +11,7 @@ use openraft::alias::{EntryOf, LogIdOf, VoteOf};
 use openraft::entry::RaftEntry as _;
 use openraft::storage::{IOFlushed, RaftLogStorage};
 use openraft::{LogState, OptionalSend, RaftLogReader};
+use seedbed::Node;
 use seedbed::fs::File;
 use serde::{Deserialize, Serialize};
 
@@ -60,6 +61,34 @@ impl LogContents {
     }
 }
 
+/// The index and the term by which Seedbed knows an entry. openraft counts from 0.
+fn index_and_term(id: LogId) -> (u64, u64) {
+    (id.index + 1, super::term(id.leader_id.term, id.leader_id.node_id))
+}
+
+fn report_entry(entry: &Entry) {
+    let (index, term) = index_and_term(entry.log_id());
+    match entry.get_membership() {
+        Some(membership) => {
+            let numbers = |voters: &BTreeSet<u64>| Vec::from_iter(voters.iter().map(|id| *id as u16));
+            let mut sets = membership.get_joint_config().iter().rev().map(numbers);
+            Node::current().members(
+                index,
+                term,
+                &sets.next().unwrap_or_default(),
+                &sets.next().unwrap_or_default(),
+            );
+        }
+        None => Node::current().appended(index, term, seal(&entry.payload)),
+    }
+}
+
+/// Reports a commit, or the end of a snapshot.
+pub fn report_commit(id: LogId) {
+    let (index, term) = index_and_term(id);
+    Node::current().committed(index, term);
+}
+
 /// The log of a node. Readers use the copy in memory.
 pub struct Log {
     file: File,
@@ -85,7 +114,11 @@ impl Log {
         // The file may end in a torn record, which would hide any record appended after it. So rewrite the file
         // from the valid records.
         let all = contents.0.borrow().seal();
-        Ok(Self { file: replace(FILE, &all).await?, contents, keeps_committed, failed: false })
+        let file = replace(FILE, &all).await?;
+        // An entry may have reached the disk just before a crash, and so without a report.
+        contents.0.borrow().purged.into_iter().for_each(report_commit);
+        contents.0.borrow().entries.values().for_each(report_entry);
+        Ok(Self { file, contents, keeps_committed, failed: false })
     }
 
     /// Writes records and syncs them.
@@ -144,6 +177,7 @@ impl RaftLogStorage<Types> for Log {
     /// openraft calls this method optional. But a restarted leader resumes its old term and trusts the stored commit
     /// index, so its reads are stale without it (`Config::enable_leader_restore`).
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
+        committed.into_iter().for_each(report_commit);
         match committed.filter(|_| self.keeps_committed) {
             Some(committed) => self.write(vec![Record::Committed(committed)]).await,
             None => Ok(()),
@@ -159,7 +193,10 @@ impl RaftLogStorage<Types> for Log {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        callback.io_completed(self.write(entries.into_iter().map(Record::Entry).collect()).await);
+        let entries = Vec::from_iter(entries);
+        let written = self.write(entries.iter().cloned().map(Record::Entry).collect()).await;
+        entries.iter().filter(|_| written.is_ok()).for_each(report_entry);
+        callback.io_completed(written);
         Ok(())
     }
 

@@ -193,6 +193,7 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn install_snapshot(&mut self, _: &SnapshotMetaOf<Types>, state: State) -> io::Result<()> {
         self.stored.put(&state).await?;
+        state.applied.into_iter().for_each(super::log::report_commit);
         self.state.replace(state);
         Ok(())
     }

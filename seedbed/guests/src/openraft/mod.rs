@@ -10,8 +10,8 @@
 //! | `openraft-members` | leaders also change the voters (`members.toml`) |
 //! | `openraft-minimal` | the log omits what openraft calls optional |
 //!
-//! The scenarios are in `seedbed/guests/scenarios/openraft/`. With version 0.10.0-alpha.37, 5 000 seeds of `swarm.toml` pass
-//! (`--seeds 100000..105000`), and so do 685 of `members.toml` (`--seeds 10000..10685`).
+//! The log reports its entries and commits, so Seedbed's monitors check them. The scenarios are in
+//! `seedbed/guests/scenarios/openraft/`.
 //!
 //! # Finding: stale reads on a restarted leader
 //!
@@ -39,6 +39,7 @@ use std::time::Duration;
 
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ForwardToLeader, RaftError};
+use openraft::raft::StreamAppendError;
 use openraft::{AsyncRuntime as _, Config, EmptyNode, Raft, ReadPolicy, SnapshotPolicy, TryAsRef};
 use rand::RngExt as _;
 use rand::seq::IteratorRandom as _;
@@ -120,9 +121,7 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
         {
             let now = metrics.borrow_watched();
             now.running_state.clone().map_err(io::Error::other)?;
-            // Seedbed checks that a term has at most one leader, but openraft allows several, ordered by node id.
-            // So pack the leader's id into the term that is reported to Seedbed.
-            let term = now.vote.leader_id.term << 16 | now.vote.leader_id.node_id;
+            let term = term(now.vote.leader_id.term, now.vote.leader_id.node_id);
             match now.current_leader {
                 Some(leader) if leader == id => node.lead(term),
                 leader => node.follow(term, leader.map(|leader| leader as u16)),
@@ -130,6 +129,12 @@ async fn serve(node: Node, variant: Variant) -> io::Result<()> {
         }
         metrics.changed().await.map_err(io::Error::other)?;
     }
+}
+
+/// Seedbed checks that a term has at most one leader, but openraft allows several, ordered by node id. So the term that
+/// is reported to Seedbed has the leader's id as its last digit. That limits a cluster to nine nodes.
+fn term(term: u64, leader: u64) -> u64 {
+    term * 10 + leader
 }
 
 async fn listen(raft: Raft<Types, Machine>, machine: Machine) -> io::Result<()> {
@@ -145,7 +150,7 @@ async fn answer(raft: Raft<Types, Machine>, machine: Machine, mut stream: TcpStr
     let mut question = Vec::new();
     stream.read_to_end(&mut question).await.ok()?;
     let answer = match postcard::from_bytes(&question).ok()? {
-        Rpc::Append(rpc) => encode(&raft.append_entries(rpc).await.ok()?),
+        Rpc::Append(rpc) => encode(&raft.append_entries(rpc).await.ok()?.map_err(StreamAppendError::from)),
         Rpc::Vote(rpc) => encode(&raft.vote(rpc).await.ok()?),
         Rpc::PreVote(rpc) => encode(&raft.pre_vote(rpc).await.ok()?),
         Rpc::Install(vote, state) => {
