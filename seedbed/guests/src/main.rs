@@ -34,7 +34,7 @@ fn main() -> ExitCode {
         ),
         cli::program(
             "openraft-minimal",
-            "openraft without its optional log methods: reads may be stale",
+            "openraft without its optional log methods",
             openraft::cluster(Variant::Minimal),
         ),
         cli::program(

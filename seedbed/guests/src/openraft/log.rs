@@ -174,8 +174,7 @@ impl RaftLogStorage<Types> for Log {
         self.write(vec![Record::Vote(*vote)]).await
     }
 
-    /// openraft calls this method optional. But a restarted leader resumes its old term and trusts the stored commit
-    /// index, so its reads are stale without it (`Config::enable_leader_restore`).
+    /// openraft calls this method optional.
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         committed.into_iter().for_each(report_commit);
         match committed.filter(|_| self.keeps_committed) {

@@ -12,18 +12,6 @@
 //!
 //! The log reports its entries and commits, so Seedbed's monitors check them. The scenarios are in
 //! `seedbed/guests/scenarios/openraft/`.
-//!
-//! # Finding: stale reads on a restarted leader
-//!
-//! A leader that restarts before its followers time out resumes its old term (`Config::enable_leader_restore`, on by
-//! default). `Raft::ensure_linearizable` then waits for the first entry of the term and for the commit index that
-//! `RaftLogStorage::save_committed` stored. That method is optional and does nothing by default, so a read may miss
-//! acknowledged writes. `restored-leader.toml` shows this with `openraft-minimal`.
-//! `seedbed/guests/replays/openraft-old-read.json` shows it in eight operations and one restart.
-//!
-//! openraft's documentation warns of this at `enable_leader_restore`. At `wait_for_recovery` it says that a read on the
-//! leader cannot go back. Reads can also be stale if `save_committed` does not sync its write. The program `openraft`
-//! syncs it.
 
 mod disk;
 mod log;

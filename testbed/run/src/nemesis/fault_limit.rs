@@ -119,6 +119,13 @@ impl FaultLimiter {
         true
     }
 
+    /// Whether a fault may strike a node that is reading its log. A damaged node runs on its memory, which that one lacks.
+    pub(super) fn admits_while_loading(&mut self, kind: Kind, settings: &Settings) -> bool {
+        let is_withheld = self.limits == Limits::Survivable && kind.takes_durable(settings);
+        self.withheld += u64::from(is_withheld);
+        !is_withheld
+    }
+
     /// The memberships that may be in force.
     pub(super) fn memberships(&self) -> &[Membership] {
         &self.memberships

@@ -425,6 +425,12 @@ impl Nemesis {
                     skip_reason = Some(format!("nothing: {node} is down already"));
                     return false;
                 }
+                if system.is_loading_log(node)
+                    && !self.limiter.admits_while_loading(action.kind, &action.settings)
+                {
+                    skip_reason = Some(format!("withheld: {node} is reading its log"));
+                    return false;
+                }
                 match self.limiter.admits(action.kind, &action.settings, node, &stateless) {
                     Ok(()) => {
                         if action.kind == Kind::Upgrade {

@@ -89,6 +89,10 @@ pub trait FaultTarget {
     fn is_up(&self, node: NodeId) -> bool;
     /// Whether a node is up and not recovering its in-memory state.
     fn remembers(&self, node: NodeId) -> bool;
+    /// Whether a node is up, is still reading its log, and would not notice damage to it.
+    fn is_loading_log(&self, _node: NodeId) -> bool {
+        false
+    }
     /// Whether a node refuses to start if it lost a file that it needs. It may then restart after that fault.
     fn detects_lost_files(&self) -> bool {
         false

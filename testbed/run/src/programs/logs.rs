@@ -86,6 +86,12 @@ impl ReportedLogs {
         log.is_announced = false;
     }
 
+    /// Whether a node has a log, and has reported nothing of it since its start.
+    pub(super) fn is_recovering(&self, node: NodeId) -> bool {
+        let log = &self.nodes[node.slot()];
+        !log.is_announced && log.view.last != Mark::ZERO
+    }
+
     pub(super) fn appended(&mut self, node: NodeId, entry: Entry) -> Result<(), Finding> {
         self.announce(node);
         let (log, mark) = (&self.nodes[node.slot()], entry.mark);

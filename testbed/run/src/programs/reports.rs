@@ -110,6 +110,11 @@ impl ReportInbox {
         self.states.last_verdict(self.world.now())
     }
 
+    /// Whether a node may still be reading its log from its disk.
+    pub(super) fn is_recovering(&self, node: NodeId) -> bool {
+        self.logs.borrow().is_recovering(node)
+    }
+
     pub(super) fn went_down(&self, node: NodeId) {
         self.forget(node);
         self.watch.went_down(node);

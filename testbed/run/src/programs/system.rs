@@ -275,6 +275,10 @@ impl FaultTarget for ProgramCluster {
         self.is_up(node)
     }
 
+    fn is_loading_log(&self, node: NodeId) -> bool {
+        self.is_up(node) && self.reports.is_recovering(node)
+    }
+
     fn stop(&self, node: NodeId) -> Option<Stop> {
         let why = self.stopped.borrow().get(&node)?.clone();
         let corrupt =
