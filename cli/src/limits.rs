@@ -63,7 +63,8 @@ impl Limits {
 
 /// Carries out the one run for which a sweep has started this process.
 pub(crate) fn serve_isolated_run() -> ExitCode {
-    let served = testbed::sweep::isolated::serve(|time, memory| Limits { time, memory, jobs: 1 }.watch());
+    let served =
+        testbed::sweep::isolated::serve(|time, memory| Box::new(Limits { time, memory, jobs: 1 }.watch()));
     served.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 

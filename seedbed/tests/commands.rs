@@ -4,6 +4,8 @@
 
 use std::io::Write as _;
 
+use seedbed::contract::kv::Ret;
+use seedbed::net::UdpSocket;
 use seedbed::testbed::commands::examine_host;
 use seedbed::testbed::scenario::Scenario;
 use seedbed::testbed::{RunContext, Seed, Verdict, run_spec};
@@ -49,6 +51,30 @@ fn command_publishes_states_and_reports_its_log() {
     assert_mentions(&failure_of(calm("commands::log"), shell(&[APPEND])), &["hold different commands"]);
     let why = failure_of(calm("commands::invalid"), shell(&[r#"{"seedbed": "committed", "index": 1}"#]));
     assert_mentions(&why, &["invalid report", "missing field `term`"]);
+}
+
+/// Answers each datagram with the first one that it has received.
+const FORGETFUL_STORE: &str = "import socket; s = socket.socket(type=socket.SOCK_DGRAM); s.bind((\"{address}\", 7)); \
+    first = s.recvfrom(99); s.sendto(*first); [s.sendto(first[0], s.recvfrom(99)[1]) for _ in iter(int, 1)]";
+
+#[test]
+fn clients_in_rust_reach_a_command_and_their_history_is_judged() {
+    if !can_supervise() || !std::path::Path::new("/usr/bin/python3").exists() {
+        return;
+    }
+    let why = failure_of(
+        calm("commands::clients").nodes(1).keys(1).time("1s").mix("{ get = 0.5, put = 0.5 }"),
+        |bed| {
+            bed.command("/usr/bin/python3", &format!("-c '{FORGETFUL_STORE}'"));
+            bed.requests(async |_, op| {
+                let (socket, mut answer) = (UdpSocket::bind("0.0.0.0:0").await?, [0; 99]);
+                socket.send_to(b"stuck", "n1:7").await?;
+                let length = socket.recv(&mut answer).await?;
+                Ok(if op.is_read() { Ret::Value(Some(answer[..length].into())) } else { Ret::Done })
+            });
+        },
+    );
+    assert_mentions(&why, &["returned \"stuck\""]);
 }
 
 #[test]

@@ -36,7 +36,7 @@ fn register() {
 fn child() {
     register();
     assert!(isolated::is_child(), "only a sweep should start this test");
-    isolated::serve(|_, _| || None).expect("the sweep should send a request");
+    isolated::serve(|_, _| Box::new(|| None)).expect("the sweep should send a request");
 }
 
 /// Returns how many runs passed, were not deterministic, and did not finish.

@@ -8,7 +8,7 @@ use std::process::{Command, Stdio};
 use std::sync::Once;
 use std::time::Duration;
 
-use run::limit::Exceeded;
+use run::limit::Ask;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -44,10 +44,8 @@ pub fn is_child() -> bool {
 ///
 /// # Errors
 /// If the request cannot be read, or the answer cannot be printed.
-pub fn serve<L: FnMut() -> Option<Exceeded>>(
-    limits: impl FnOnce(Option<Duration>, Option<u64>) -> L,
-) -> io::Result<()> {
-    let Request { spec, source, timeout, memory } = serde_json::from_reader(io::stdin().lock())?;
+pub fn serve(limits: fn(Option<Duration>, Option<u64>) -> Box<Ask<'static>>) -> io::Result<()> {
+    let Request { spec, source, timeout, memory } = serde_json::from_str(&io::read_to_string(io::stdin())?)?;
     let line = match source {
         Some(source) => serde_json::to_string(&Answer { seedbed_answer: SavedRun::record(source, spec) }),
         None => serde_json::to_string(&Answer {
@@ -91,8 +89,10 @@ fn ask<T: DeserializeOwned>(program: &OsString, arguments: &[OsString], request:
     // If the child has died early, its status says more than this error.
     let _ = child.stdin.take().expect("the input is piped").write_all(&serde_json::to_vec(request)?);
     let output = child.wait_with_output()?;
-    let mut lines = output.stdout.rsplit(|byte| *byte == b'\n');
-    let Some(Answer { seedbed_answer }) = lines.find_map(|line| serde_json::from_slice(line).ok()) else {
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let Some(Answer { seedbed_answer }) =
+        printed.lines().rev().find_map(|line| serde_json::from_str(line).ok())
+    else {
         let errors = String::from_utf8_lossy(&output.stderr);
         let last =
             errors.lines().rfind(|line| !line.is_empty() && !line.starts_with(' ')).unwrap_or("no message");

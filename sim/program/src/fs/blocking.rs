@@ -95,6 +95,7 @@ impl OpenOptions {
     }
 }
 
+// `inline` leaves the code of these methods to the crates that use them.
 /// Each method fails as that of the async [`File`](super::File) does, and outside a running program.
 impl File {
     /// Opens a file to read it, or a directory to sync it.
@@ -108,6 +109,7 @@ impl File {
     }
 
     /// Fills the buffer from an offset. The position is unchanged.
+    #[inline]
     pub fn read_exact_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         let mut data = vec![0; buffer.len()];
         let read = self.at(offset, async move |file| file.read_exact(&mut data).await.map(|_| data));
@@ -115,27 +117,32 @@ impl File {
     }
 
     /// Writes all of `data` at an offset. The position is unchanged.
+    #[inline]
     pub fn write_all_at(&self, data: &[u8], offset: u64) -> io::Result<()> {
         let data = data.to_vec();
         self.at(offset, async move |file| file.write_all(&data).await)
     }
 
     /// Truncates the file, or extends it with zeros.
+    #[inline]
     pub fn set_len(&self, len: u64) -> io::Result<()> {
         self.with(async move |file| file.set_len(len).await)
     }
 
     /// The file's metadata.
+    #[inline]
     pub fn metadata(&self) -> io::Result<Metadata> {
         self.with(async |file| file.metadata().await)
     }
 
     /// Makes earlier writes and the file size durable. On a directory, makes its entries durable.
+    #[inline]
     pub fn sync_data(&self) -> io::Result<()> {
         self.with(async |file| file.sync_data().await)
     }
 
     /// The same as [`File::sync_data`].
+    #[inline]
     pub fn sync_all(&self) -> io::Result<()> {
         self.sync_data()
     }
@@ -182,6 +189,7 @@ impl Drop for File {
 macro_rules! io_traits {
     ($($type:ty),*) => {$(
         impl Read for $type {
+            #[inline]
             fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
                 let mut data = vec![0; buffer.len()];
                 let (length, data) = self.with(async move |file| Ok((file.read(&mut data).await?, data)))?;
@@ -191,6 +199,7 @@ macro_rules! io_traits {
         }
 
         impl Write for $type {
+            #[inline]
             fn write(&mut self, data: &[u8]) -> io::Result<usize> {
                 let data = data.to_vec();
                 self.with(async move |file| file.write(&data).await)
@@ -202,6 +211,7 @@ macro_rules! io_traits {
         }
 
         impl Seek for $type {
+            #[inline]
             fn seek(&mut self, to: SeekFrom) -> io::Result<u64> {
                 self.with(async move |file| file.seek(to).await)
             }
