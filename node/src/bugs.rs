@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use contract::{Bug, Bugs};
+use contract::{Bug, Bugs, Mark, View};
 
 use crate::inventory::POINTER;
 use crate::shared::JOURNAL_DIR;
@@ -42,4 +42,15 @@ pub(crate) fn believes_stale_orders(bugs: Bugs) -> bool {
 /// [`Bug::RemovedReplicaKept`]: a removed replica stops, but its files stay.
 pub(crate) fn keeps_removed_replica(bugs: Bugs) -> bool {
     bugs.has(Bug::RemovedReplicaKept)
+}
+
+/// [`Bug::SnapshotAheadOfState`]: a snapshot is named after the commit index, which the service may not have reached.
+pub(crate) fn snapshot_mark(bugs: Bugs, correct: Mark, view: Option<View>) -> Mark {
+    let view = view.filter(|view| view.commit > correct.index && bugs.has(Bug::SnapshotAheadOfState));
+    view.map_or(correct, |view| Mark { epoch: view.epoch, index: view.commit })
+}
+
+/// [`Bug::SegmentsNeverPurged`]: the journal keeps all its segments.
+pub(crate) fn never_purges(bugs: Bugs) -> bool {
+    bugs.has(Bug::SegmentsNeverPurged)
 }

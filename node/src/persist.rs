@@ -6,6 +6,7 @@ use contract::{Engine, Env, Index, JournalRecord, Replica, Service};
 use host::Write;
 use storage::journal::{Journal, SegmentId};
 
+use crate::bugs;
 use crate::group::{Group, PacketOf};
 
 /// A purge of more segments gets a task of its own.
@@ -63,6 +64,7 @@ where
                         written.extend(records);
                         tokens.push(token);
                     }
+                    Write::Purge { .. } if bugs::never_purges(self.inner.setup.cluster.bugs) => {}
                     Write::Purge { below } => purge = Some(below),
                 }
                 next = self.inner.writes.try_pop();

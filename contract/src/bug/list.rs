@@ -501,6 +501,66 @@ bugs! {
     /// the stored rows lost it).
     FilterLostInPushDown "filter-lost-in-push-down"
         "sql: a pushed-down filter skips the transaction's own rows; breaks the query's result";
+    /// A Raft leader counts an acknowledgement of an earlier term (compare NATS #7955 and raft-rs #571).
+    OldAckCounts "old-ack-counts"
+        "raft: an acknowledgement from any term is counted; breaks durability when it arrives late";
+    /// A VR replica accepts an answer to a recovery from before its latest crash (TigerBeetle #828).
+    RecoveryNonceIgnored "recovery-nonce-ignored"
+        "vr: an answer to an earlier recovery is accepted; breaks durability when it arrives late";
+    /// A Raft follower takes the compacted entries of a late append for new ones (RedisLabs/raft #49).
+    CompactedAppendRepeated "compacted-append-repeated"
+        "raft: compacted entries are appended again; breaks the log when an append outlives a compaction";
+    /// A Raft follower installs a snapshot that is older than its state (openraft #543).
+    OldSnapshotInstalled "old-snapshot-installed"
+        "raft: an outdated snapshot is installed; breaks state-machine safety when it arrives late";
+    /// A Raft leader counts learners in the quorum that confirms it (compare hashicorp/raft #308).
+    LearnerConfirmsRead "learner-confirms-read"
+        "raft: a learner's answer confirms a read; breaks linearizability under a partition";
+    /// A Raft leader confirms a read by answers to earlier heartbeats (etcd #20418).
+    OldEchoConfirmsRead "old-echo-confirms-read"
+        "raft: an answer from before a read confirms it; breaks linearizability when answers are late";
+    /// A Raft leader keeps its lease after it has appointed a successor (openraft #1748).
+    LeaseOutlivesTransfer "lease-outlives-transfer"
+        "raft: a lease survives a leadership transfer; breaks linearizability";
+    /// A ZAB leader answers `sync` without hearing from a quorum (ZOOKEEPER-1675).
+    SyncWithoutQuorum "sync-without-quorum"
+        "zab: a leader reads without a quorum; breaks linearizability under a partition";
+    /// A Raft replica purges the journal's only record of its term and vote (compare etcd #1826).
+    PurgeLosesVote "purge-loses-vote"
+        "raft: the term and vote are purged with an old segment; breaks election safety at a restart";
+    /// A journal starts its next segment and does not sync the folder (etcd #6368).
+    SegmentNameNotSynced "segment-name-not-synced"
+        "journal: a further segment's name is not made durable; breaks durability at a power loss";
+    /// A B-tree loses a key when it merges two leaves (redb #153).
+    MergeDropsKey "merge-drops-key"
+        "btree: a merge of two leaves drops a key; breaks durability when the data shrinks";
+    /// A snapshot claims the commit index, although fewer entries are applied (riteraft #22, etcd #8091).
+    SnapshotAheadOfState "snapshot-ahead-of-state"
+        "services: a snapshot claims entries that it lacks; breaks the equality of replicas when applying lags";
+    /// A Raft leader counts its own entry before it is durable (etcd #14370).
+    OwnWriteCounted "own-write-counted"
+        "raft: a leader counts its unsynced entries; breaks durability at a power loss";
+    /// A Raft follower keeps the membership of an entry that it has truncated (Camunda #57393).
+    TruncatedMembershipStays "truncated-membership-stays"
+        "raft: a truncated membership stays in force; breaks the intersection of quorums";
+    /// A Raft follower takes a new entry for durable, because the entry that it replaced was (RabbitMQ's Ra #637).
+    OverwrittenStaysDurable "overwritten-stays-durable"
+        "raft: a truncation does not lower the durable index; breaks durability at a power loss";
+    /// A Raft follower answers a heartbeat at once, and so acknowledges writes in flight (C5 #263).
+    HeartbeatAckedEarly "heartbeat-acked-early"
+        "raft: a heartbeat's answer covers unsynced entries; breaks durability at a power loss";
+    /// A Raft leader counts an entry as smaller when it commits than when it was proposed (etcd #10199).
+    UncommittedBytesLeak "uncommitted-bytes-leak"
+        "raft: the count of uncommitted bytes leaks; breaks liveness of writes";
+    /// A Raft leader waits for its successor without a limit (openraft #1747).
+    TransferNeverAborted "transfer-never-aborted"
+        "raft: a failed leadership transfer never ends; breaks liveness of writes";
+    /// A Raft leader never goes back in a snapshot, even for a follower that restarted (LogCabin #174).
+    SnapshotOffsetKept "snapshot-offset-kept"
+        "raft: a snapshot's transfer cannot start again; breaks the catch-up of a follower";
+    /// A server never deletes the old segments of its journal (etcd #12841).
+    SegmentsNeverPurged "segments-never-purged"
+        "journal: old segments are never deleted; breaks nothing but the bound on disk space";
 }
 
 impl Bug {

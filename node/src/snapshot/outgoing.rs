@@ -204,7 +204,8 @@ where
                     Some(mut pairs) => {
                         bugs::drop_last_pair(setup.cluster.bugs, &mut pairs);
                         setup.observer.holds(self.inner.seat.server(), applied.index, &pairs);
-                        sender.small.keep(applied, encode_small(&pairs));
+                        let mark = bugs::snapshot_mark(setup.cluster.bugs, applied, self.view());
+                        sender.small.keep(mark, encode_small(&pairs));
                     }
                     None => {
                         let large = Some(self.begin_survey(applied, state, families));

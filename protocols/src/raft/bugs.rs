@@ -72,7 +72,34 @@ pub(super) fn withholds_timeout_now(raft: &Raft) -> bool {
     raft.cluster.bugs.has(Bug::HeirNotTold)
 }
 
+/// [`Bug::TransferNeverAborted`]: the leader refuses proposals until its successor takes over, which may be never.
+pub(super) fn never_aborts_transfer(raft: &Raft) -> bool {
+    raft.cluster.bugs.has(Bug::TransferNeverAborted)
+}
+
 // Replication, on the leader.
+
+/// [`Bug::OldAckCounts`]: an acknowledgement of an earlier term counts, although it describes another leader's log.
+pub(super) fn count_old_ack(raft: &mut Raft, from: NodeId, stale: &Message, fx: &mut Effects<Raft>) {
+    if let Message::AppendAck { matched, .. } = *stale
+        && matched <= raft.log.last().index
+        && raft.cluster.bugs.has(Bug::OldAckCounts)
+    {
+        raft.on_ack(from, matched, 0, None, fx);
+    }
+}
+
+/// [`Bug::OwnWriteCounted`]: the leader counts its whole log, not the durable part.
+#[inline]
+pub(super) fn own_match_index(raft: &Raft, correct: Index) -> Index {
+    if raft.cluster.bugs.has(Bug::OwnWriteCounted) { raft.log.last().index } else { correct }
+}
+
+/// [`Bug::UncommittedBytesLeak`]: a commit forgets each entry's header, so the count of uncommitted bytes only grows.
+#[inline]
+pub(super) fn committed_bytes(bugs: Bugs, correct: u64, entries: u64) -> u64 {
+    if bugs.has(Bug::UncommittedBytesLeak) { correct - 16 * entries } else { correct }
+}
 
 /// [`Bug::EverythingSentTwice`]: the leader sends an extra copy of each append and heartbeat.
 #[inline]
@@ -122,7 +149,7 @@ pub(super) fn commits_old_terms(raft: &Raft) -> bool {
 pub(super) fn truncate_after_append(raft: &mut Raft, last: Index, fx: &mut Effects<Raft>) {
     if raft.cluster.bugs.has(Bug::StaleAppendTruncates) && last < raft.log.last().index {
         let kept = raft.log.between(raft.log.start().index.max(Index(last.0.saturating_sub(1))), last);
-        raft.log.truncate(last);
+        raft.log.truncate(last, Bugs::NONE);
         // Persist the truncation by writing the last kept entry again. On replay, an entry record discards all entries
         // after it.
         raft.write(kept.into_iter().map(Record::Entry).collect(), fx);
@@ -143,7 +170,46 @@ pub(super) fn ack_waits_for(raft: &Raft, correct: Option<Token>) -> Option<Token
     if raft.cluster.bugs.has(Bug::AckBeforeDurable) { None } else { correct }
 }
 
+/// [`Bug::HeartbeatAckedEarly`]: the answer to an append without entries waits for no write.
+#[inline]
+pub(super) fn answers_at_once(raft: &Raft, is_heartbeat: bool) -> bool {
+    is_heartbeat && raft.cluster.bugs.has(Bug::HeartbeatAckedEarly)
+}
+
+/// [`Bug::CompactedAppendRepeated`]: an entry before the log's start counts as missing.
+#[inline]
+pub(super) fn lacks_compacted(raft: &Raft, index: Index) -> bool {
+    index < raft.log.start().index && raft.cluster.bugs.has(Bug::CompactedAppendRepeated)
+}
+
+/// [`Bug::TruncatedMembershipStays`]: a truncation does not restore the previous membership.
+pub(super) fn keeps_truncated_membership(bugs: Bugs) -> bool {
+    bugs.has(Bug::TruncatedMembershipStays)
+}
+
+/// [`Bug::OverwrittenStaysDurable`]: the first entry that replaces a durable one counts as durable at once.
+pub(super) fn durable_after_truncation(bugs: Bugs, correct: Index, before: Index) -> Index {
+    if bugs.has(Bug::OverwrittenStaysDurable) { before.min(correct.next()) } else { correct }
+}
+
 // Snapshots.
+
+/// [`Bug::OldSnapshotInstalled`]: the follower receives a snapshot even if its service is already past it.
+pub(super) fn installs_old_snapshot(raft: &Raft) -> bool {
+    raft.cluster.bugs.has(Bug::OldSnapshotInstalled)
+}
+
+/// [`Bug::SnapshotOffsetKept`]: the leader ignores a request for an earlier chunk.
+pub(super) fn ignores_lower_offset(bugs: Bugs) -> bool {
+    bugs.has(Bug::SnapshotOffsetKept)
+}
+
+/// [`Bug::PurgeLosesVote`]: the term and vote are not written again before a purge.
+pub(super) fn drop_hard_state(raft: &Raft, records: &mut Vec<Record>) {
+    if raft.cluster.bugs.has(Bug::PurgeLosesVote) {
+        records.retain(|record| !matches!(record, Record::State { .. }));
+    }
+}
 
 /// [`Bug::SnapshotBoundaryMissed`]: a follower that needs exactly the last compacted entry gets an empty append instead
 /// of a snapshot. It rejects the append, and never catches up.
@@ -235,6 +301,29 @@ pub(super) fn echoed_round(raft: &Raft, correct: u64) -> u64 {
     let membership = raft.log.membership();
     let slowest = membership.voters.iter().copied().min_by_key(|voter| echo(*voter));
     quorum_value(membership, |voter| if Some(voter) == slowest { leading.reads.round } else { echo(voter) })
+}
+
+/// [`Bug::LearnerConfirmsRead`]: any majority's number of answers confirms a round, even those of learners.
+#[inline]
+pub(super) fn echoed_by_members(raft: &Raft, correct: u64) -> u64 {
+    if !raft.cluster.bugs.has(Bug::LearnerConfirmsRead) {
+        return correct;
+    }
+    let leading = raft.leading();
+    let mut rounds = Vec::from_iter(leading.peers.iter().map(|peer| peer.round).chain([leading.reads.round]));
+    rounds.sort_unstable_by(|one, other| other.cmp(one));
+    rounds[raft.log.membership().voters.len() / 2]
+}
+
+/// [`Bug::OldEchoConfirmsRead`]: any answer counts as an echo of the latest round.
+#[inline]
+pub(super) fn round_of_answer(bugs: Bugs, correct: u64, latest: u64) -> u64 {
+    if bugs.has(Bug::OldEchoConfirmsRead) { latest } else { correct }
+}
+
+/// [`Bug::LeaseOutlivesTransfer`]: the leader serves reads by its lease while its successor is elected.
+pub(super) fn keeps_lease_in_transfer(raft: &Raft) -> bool {
+    raft.cluster.bugs.has(Bug::LeaseOutlivesTransfer)
 }
 
 /// [`Bug::LeaseIgnoresDrift`]: the lease lasts the whole minimum election timeout. On a slow clock, it outlasts the

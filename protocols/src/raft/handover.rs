@@ -70,12 +70,13 @@ impl Raft {
 
     fn appoint(&mut self, successor: NodeId, fx: &mut Effects<Self>) {
         let term = self.term;
-        let leading = self.leading_mut();
-        if let Some(handover) = &mut leading.handover {
+        if let Some(handover) = &mut self.leading_mut().handover {
             handover.appointed |= handover.to == successor;
         }
         // Followers will vote for the successor even during this leader's lease, so give the lease up.
-        leading.lease.give_up(fx);
+        if !bugs::keeps_lease_in_transfer(self) {
+            self.leading_mut().lease.give_up(fx);
+        }
         if !bugs::withholds_timeout_now(self) {
             fx.send(successor, Message::TimeoutNow { term }, None);
         }
@@ -83,6 +84,9 @@ impl Raft {
 
     /// Abandons a transfer whose successor did not take over in time.
     pub(super) fn on_handover_timer(&mut self, fx: &mut Effects<Self>) {
+        if bugs::never_aborts_transfer(self) {
+            return;
+        }
         let RoleState::Leader(leading) = &mut self.role else { return };
         if let Some(LeaderTransfer { request: Some(request), .. }) = leading.handover.take() {
             // The outcome is unknown: a delayed `TimeoutNow` may still start the election.

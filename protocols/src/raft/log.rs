@@ -11,7 +11,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use contract::{Entry, Epoch, Index, Mark, Membership, NodeId, Payload, Token, WireSize};
+use contract::{Bugs, Entry, Epoch, Index, Mark, Membership, NodeId, Payload, Token, WireSize};
+
+use super::bugs;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Log {
@@ -203,14 +205,14 @@ impl Log {
     }
 
     /// Removes the entries after `last`.
-    pub(super) fn truncate(&mut self, last: Index) {
+    pub(super) fn truncate(&mut self, last: Index, bugs: Bugs) {
         assert!(last >= self.start.index, "cannot truncate compacted entries");
         assert!(last < self.last().index, "a truncation must remove at least one entry");
         self.entries.truncate((last.0 - self.start.index.0) as usize);
-        self.durable = self.durable.min(last);
+        self.durable = bugs::durable_after_truncation(bugs, self.durable.min(last), self.durable);
         // Truncating a membership entry restores the previous membership (dissertation §4.1).
         self.membership_changed |= self.membership_index() > last;
-        self.memberships.retain(|(from, _)| *from <= last);
+        self.memberships.retain(|(from, _)| *from <= last || bugs::keeps_truncated_membership(bugs));
         // Writes in flight may still contain the truncated entries. Shorten their ranges, so that their completion does
         // not mark new entries at those indices as durable.
         for (_, covers) in &mut self.writes {
@@ -299,7 +301,7 @@ mod tests {
         let mut log = log(&[1, 1]);
         log.append(entry(3, 1), Token(1));
         log.append(entry(4, 1), Token(2));
-        log.truncate(Index(2));
+        log.truncate(Index(2), Bugs::NONE);
         log.append(entry(3, 2), Token(3));
         assert!(
             !log.on_durable(Token(2)),
@@ -355,7 +357,7 @@ mod tests {
         );
         log.on_durable(Token(4));
         assert_eq!(log.apply_limit(Index(4)), Index(4));
-        log.truncate(Index(2));
+        log.truncate(Index(2), Bugs::NONE);
         assert_eq!((**log.membership() == of(4), log.membership_index()), (true, Index(2)));
         assert_eq!(**log.membership_at(Index(1)), of(3));
         log.append(entry(3, 2), Token(5));

@@ -98,7 +98,7 @@ impl Raft {
 
     /// Serves the reads whose rounds a quorum has echoed.
     pub(super) fn finish_reads(&mut self, echoed: u64, fx: &mut Effects<Self>) {
-        let echoed = bugs::echoed_round(self, echoed);
+        let echoed = bugs::echoed_by_members(self, bugs::echoed_round(self, echoed));
         let commit = self.commit;
         let reads = &mut self.leading_mut().reads;
         // A quorum confirmed this leader after these reads arrived, so each read can be served at the commit index

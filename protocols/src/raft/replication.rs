@@ -187,7 +187,7 @@ impl Raft {
         }
         // A removed member may still answer. Ignore it.
         let slot = leading.slot_of(from)?;
-        leading.peers[slot].heard(round);
+        leading.peers[slot].heard(bugs::round_of_answer(self.cluster.bugs, round, leading.reads.round));
         Some((slot, leading))
     }
 
@@ -195,13 +195,14 @@ impl Raft {
     pub(super) fn advance_commit(&mut self, fx: &mut Effects<Self>) {
         let (leading, me) = (self.leading(), self.cluster.me);
         // The leader counts only its durable entries, because it writes in parallel with its followers.
-        let held = |voter| if voter == me { self.log.durable() } else { leading.peer(voter).matched };
+        let own = bugs::own_match_index(self, self.log.durable());
+        let held = |voter| if voter == me { own } else { leading.peer(voter).matched };
         let reached = quorum_value(self.log.membership(), held);
         let reached = bugs::quorum_index(self, reached, held);
         // Commit by counting replicas only if the entry is from the current term. An older entry can still be
         // overwritten even when a quorum holds it (§5.4.2, Fig. 8), so it commits only along with a later entry.
-        let own = self.log.epoch_at(reached) == Some(self.term);
-        if reached > self.commit && (own || bugs::commits_old_terms(self)) {
+        let is_of_term = self.log.epoch_at(reached) == Some(self.term);
+        if reached > self.commit && (is_of_term || bugs::commits_old_terms(self)) {
             self.commit_to(reached, fx);
             // Membership changes and reads may have been waiting for this commit.
             self.advance_change(fx);
@@ -246,6 +247,7 @@ impl Raft {
         }
         // This log matches the leader's up to the end of the append or the local commit index, whichever is higher.
         let reached = entries.last().map_or(prev, |entry| entry.mark).index.max(self.commit);
+        let is_heartbeat = entries.is_empty();
         self.store(prev, entries, fx);
         bugs::truncate_after_append(self, reached, fx);
         // Commit only entries that are known to match the leader's (Fig. 2, AppendEntries rule 5).
@@ -254,6 +256,9 @@ impl Raft {
         }
         // Acknowledge only the matching prefix: later entries may come from another leader.
         let matched = bugs::acked_index(self, reached);
+        if bugs::answers_at_once(self, is_heartbeat) {
+            return fx.send(from, self.acknowledgement(matched, round), None);
+        }
         self.acknowledge(from, matched, round, fx);
     }
 
@@ -271,7 +276,10 @@ impl Raft {
     fn store(&mut self, prev: Mark, mut entries: Vec<Entry>, fx: &mut Effects<Self>) {
         // Treat committed entries as present without looking them up. They always match the leader's, and may have been
         // compacted here.
-        let lacks = |entry: &Entry| entry.mark.index > self.commit && !self.log.holds(entry.mark);
+        let lacks = |entry: &Entry| {
+            entry.mark.index > self.commit && !self.log.holds(entry.mark)
+                || bugs::lacks_compacted(self, entry.mark.index)
+        };
         // A duplicate or delayed append holds no new entry, and must leave the log unchanged.
         let Some(first) = entries.iter().position(lacks) else { return };
         assert_eq!(
@@ -284,7 +292,7 @@ impl Raft {
         assert!(before >= self.commit, "a committed entry must not be overwritten");
         // The first new entry conflicts with an existing one. Delete that entry and all that follow it (§5.3).
         if before < self.log.last().index {
-            self.log.truncate(before);
+            self.log.truncate(before, self.cluster.bugs);
         }
         let token = self.write(entries.iter().cloned().map(Record::Entry).collect(), fx);
         for entry in entries {
@@ -301,10 +309,14 @@ impl Raft {
         // are durable (Fig. 2).
         let after = self.log.write_of(matched).max(self.saving);
         let after = bugs::ack_waits_for(self, after);
+        fx.send(to, self.acknowledgement(matched, round), after);
+    }
+
+    fn acknowledgement(&self, matched: Index, round: u64) -> Message {
         // A former witness has a log but lacks the service state. It reports its log's start index, so that the leader
         // sends a snapshot that covers at least that index.
         let lacks = self.lacks_state().then_some(self.log.start().index);
-        fx.send(to, Message::AppendAck { term: self.term, matched, round, lacks }, after);
+        Message::AppendAck { term: self.term, matched, round, lacks }
     }
 }
 
@@ -316,7 +328,9 @@ impl Raft {
         let installing = bugs::installing(self, self.is_installing());
         assert!(!installing, "cannot commit while installing a snapshot");
         if let RoleState::Leader(leading) = &mut self.role {
-            leading.uncommitted_bytes -= self.log.bytes_between(self.commit, index);
+            let bytes = self.log.bytes_between(self.commit, index);
+            leading.uncommitted_bytes -=
+                bugs::committed_bytes(self.cluster.bugs, bytes, index.0 - self.commit.0);
         }
         self.commit = index;
         self.apply_committed(fx);

@@ -133,12 +133,14 @@ impl Raft {
         round: u64,
         fx: &mut Effects<Self>,
     ) {
+        let bugs = self.cluster.bugs;
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
         // Ignore an acknowledgement that repeats the current offset. Otherwise each duplicate would trigger another
         // chunk.
         if let ReplicationMode::Snapshot(transfer) = &mut leading.peers[slot].mode
             && transfer.snapshot == Some(snapshot)
             && transfer.offset != offset
+            && !(offset < transfer.offset && bugs::ignores_lower_offset(bugs))
         {
             // The offset may decrease: a follower that restarts loses the chunks that it has received.
             transfer.offset = offset;
@@ -168,7 +170,9 @@ impl Raft {
             // A snapshot is being installed, so accept no new chunks until that finishes.
             return fx.send(from, incoming.ack(term, round), None);
         }
-        if chunk.snapshot.index <= self.handed || chunk.snapshot.index < self.log.start().index {
+        let is_outdated =
+            chunk.snapshot.index <= self.handed || chunk.snapshot.index < self.log.start().index;
+        if is_outdated && !bugs::installs_old_snapshot(self) {
             // The snapshot is already applied, or ends before this log starts. Acknowledge the commit index instead:
             // committed entries always match the leader's log (§5.4.3).
             return self.acknowledge(from, self.commit, round, fx);
@@ -272,8 +276,9 @@ impl Raft {
         let start = Start { mark, membership, served: self.durable.index >= mark.index };
         self.save(fx);
         // Write the term and vote again, because the purge below may remove the only record that holds them.
-        let state = Record::State { term: self.term, vote: self.vote };
-        let token = fx.persist(vec![state, record(start)]);
+        let mut records = vec![Record::State { term: self.term, vote: self.vote }, record(start)];
+        bugs::drop_hard_state(self, &mut records);
+        let token = fx.persist(records);
         // Purge only after the record of the log's new start has been written, so that recovery always finds that
         // record.
         fx.push(Effect::Purge { below: mark.index.next() });

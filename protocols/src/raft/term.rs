@@ -31,6 +31,7 @@ impl Raft {
             | Message::Outdated { .. } => {}
         }
         bugs::count_stale_vote(self, from, message, fx);
+        bugs::count_old_ack(self, from, message, fx);
     }
 
     /// Enters a higher term, with no known leader and no vote cast (§5.1).

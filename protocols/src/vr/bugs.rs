@@ -33,3 +33,9 @@ pub(super) fn truncate_before_transfer(vr: &mut Vr, view: Epoch) {
         vr.log.truncate(vr.commit);
     }
 }
+
+/// [`Bug::RecoveryNonceIgnored`]: an answer counts for the present recovery, whichever it was meant for. Its log may lack
+/// operations that the replica acknowledged since.
+pub(super) fn nonce_of_answer(vr: &Vr, correct: u64) -> u64 {
+    if vr.cluster.bugs.has(Bug::RecoveryNonceIgnored) { vr.starts.of(vr.cluster.me) } else { correct }
+}

@@ -74,7 +74,7 @@ impl Vr {
         starts: &Starts,
         fx: &mut Effects<Self>,
     ) {
-        let asked = self.starts.of(self.cluster.me);
+        let (asked, nonce) = (self.starts.of(self.cluster.me), bugs::nonce_of_answer(self, nonce));
         let Status::Recovering(recovery) = &mut self.status else { return };
         // Ignore a reply to a recovery request from before the latest restart (§4.3). Also ignore a reply with an older
         // view than the same sender's previous reply.

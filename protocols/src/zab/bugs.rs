@@ -53,6 +53,12 @@ pub(super) fn skipped_learners(zab: &Zab) -> impl Fn(&Learner) -> bool + use<> {
     move |learner| is_planted && !learner.is_synced()
 }
 
+/// [`Bug::SyncWithoutQuorum`]: the leader confirms a read alone. A deposed leader then returns stale data.
+#[inline]
+pub(super) fn is_read_confirmed(zab: &Zab, correct: bool) -> bool {
+    zab.cluster.bugs.has(Bug::SyncWithoutQuorum) || correct
+}
+
 /// The entries that [`Bug::DiffNotLogged`] keeps out of the log until UPTODATE.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct UnloggedDiff(Vec<Entry>);

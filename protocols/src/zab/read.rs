@@ -12,7 +12,7 @@ use std::collections::VecDeque;
 use contract::{Effect, Effects, Index, NodeId, Rejection, RequestId};
 
 use super::message::Message;
-use super::{Law, LearnerPhase, RoleState, Zab};
+use super::{Law, LearnerPhase, RoleState, Zab, bugs};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct ReadQueue {
@@ -107,7 +107,8 @@ impl Zab {
     /// Serves the reads whose rounds a quorum has echoed.
     pub(super) fn finish_reads(&mut self, fx: &mut Effects<Self>) {
         while let Some(round) = self.leading().reads.begun.front().map(|read| read.round) {
-            if !self.has_quorum(|learner| learner.is_synced() && learner.round >= round) {
+            let is_echoed = self.has_quorum(|learner| learner.is_synced() && learner.round >= round);
+            if !bugs::is_read_confirmed(self, is_echoed) {
                 return;
             }
             let read = self

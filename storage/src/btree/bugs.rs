@@ -1,6 +1,6 @@
 //! The wrong logic of the B-tree's planted bugs. Bugs that only skip a call stay in the main path.
 
-use contract::{EngineError, Fs};
+use contract::{Bug, Bugs, EngineError, Fs};
 
 use super::load::DataFile;
 use super::page::Page;
@@ -19,4 +19,11 @@ pub(super) async fn skip_pages_that_look_copied<F: Fs>(
         }
     }
     Ok(())
+}
+
+/// [`Bug::MergeDropsKey`]: the cells of two leaves are gathered one short.
+pub(super) fn drop_last_cell(bugs: Bugs, cells: &mut Vec<&[u8]>) {
+    if cells.len() > 1 && bugs.has(Bug::MergeDropsKey) {
+        cells.pop();
+    }
 }

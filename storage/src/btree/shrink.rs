@@ -6,11 +6,11 @@
 
 use contract::{EngineError, Family, Fs};
 
-use super::cell;
 use super::grow::halve;
 use super::page::{Page, PageNo};
 use super::search::{PageSource, key_of, lower_bound, node};
 use super::txn::{PathEntry, Txn};
+use super::{bugs, cell};
 
 impl<F: Fs> Txn<'_, F> {
     pub(super) async fn delete(&mut self, family: Family, key: &[u8]) -> Result<(), EngineError> {
@@ -134,6 +134,7 @@ impl<F: Fs> Txn<'_, F> {
             // Leaves hold all their keys themselves, so the parent's separator key does not move down and is discarded.
             // Free that key's overflow pages.
             self.free_chain(parent, right).await?;
+            bugs::drop_last_cell(self.engine.0.options.bugs, &mut cells);
         }
         let bytes: usize = cells.iter().map(|cell| cell.len() + 2).sum();
         if bytes <= left_page.capacity() {

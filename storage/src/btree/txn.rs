@@ -16,7 +16,7 @@ use super::search::{PageSource, child_for, lower_bound, node, read_overflow_page
 use super::{BTree, BTreeState};
 
 pub(super) struct Txn<'a, F: Fs> {
-    engine: &'a BTree<F>,
+    pub(super) engine: &'a BTree<F>,
     pub(super) header: Rc<StoreHeader>,
     touched: BTreeMap<PageNo, PageChange>,
 }

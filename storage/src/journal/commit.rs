@@ -9,7 +9,7 @@ use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
 
-use contract::{Bug, File, Fs, FsError, OpenMode};
+use contract::{Bug, Bugs, File, Fs, FsError, OpenMode};
 
 use super::{Journal, JournalError, JournalState, SegmentId};
 use crate::log::{HEADER_BYTES, LogWriteBuffer, RECORD_HEADER_BYTES};
@@ -45,6 +45,7 @@ impl<F: Fs> ActiveSegment<F> {
         id: SegmentId,
         capacity: u64,
         previous_end: u32,
+        bugs: Bugs,
     ) -> Result<Self, FsError> {
         assert!(id > SegmentId(0), "segment numbers start at 1");
         assert!(capacity >= HEADER_BYTES as u64, "a segment must be large enough for its header");
@@ -56,7 +57,9 @@ impl<F: Fs> ActiveSegment<F> {
         let (written, header) = file.write_at(offset, header).await;
         written?;
         file.sync_data().await?;
-        fs.sync_dir(dir).await?;
+        if !bugs.has(Bug::SegmentNameNotSynced) {
+            fs.sync_dir(dir).await?;
+        }
         tail.recycle(header);
         let flushed = tail.position();
         tail.set_durable(flushed);
@@ -279,7 +282,8 @@ impl<F: Fs> Journal<F> {
         };
         let end = u32::try_from(end).expect("a segment must be smaller than 4 GiB");
         let capacity = segment_bytes.max(HEADER_BYTES as u64 + group_bytes);
-        let active = ActiveSegment::create(&self.0.fs, &self.0.dir, id, capacity, end).await?;
+        let active =
+            ActiveSegment::create(&self.0.fs, &self.0.dir, id, capacity, end, self.0.options.bugs).await?;
         assert!(
             active.tail.position() + group_bytes <= capacity,
             "a new segment must have room for the commit group"

@@ -249,8 +249,15 @@ impl<F: Fs> Journal<F> {
         let (lock, names) = paths::lock(&fs, dir, FORMAT.lock_file, options.bugs).await?;
         let found = recovery::recover(&fs, dir, &names, options.bugs, Access::Repair).await?;
         assert!(found.oldest <= found.next, "the new segment must not be older than the oldest one");
-        let active =
-            ActiveSegment::create(&fs, dir, found.next, options.segment_bytes, found.previous_end).await?;
+        let active = ActiveSegment::create(
+            &fs,
+            dir,
+            found.next,
+            options.segment_bytes,
+            found.previous_end,
+            Bugs::NONE,
+        )
+        .await?;
         let stats = JournalStats { segments: 1, ..JournalStats::default() };
         let journal = Self(Rc::new(JournalInner {
             fs,
