@@ -102,3 +102,23 @@ fn learnt_budget_passes_normal_runs_and_fails_a_run_with_too_many_messages() {
     dir.line("budget chatty.toml --seeds 0..2").exits(0);
     dir.line("budget small.toml --seeds 0..").exits(2);
 }
+
+#[test]
+fn sweep_and_hunt_report_a_cost_that_has_shifted_but_is_within_its_budget() {
+    let dir = TestDir::new("usual");
+    let learnt = dir.line("budget small.toml --seeds 0..200").exits(0);
+    let (_, table) = learnt.out.split_once("and add this table:\n").expect("budget should print a table");
+    let scenario = SCENARIO.replace("[check]", &format!("[check]\ncost {}", learnt.field("cost")));
+    dir.write("small.toml", scenario + table);
+    dir.line("sweep small.toml --seeds 200..350").exits(0);
+    let swept =
+        dir.line("sweep small.toml --seeds 200..350 --bug everything-sent-twice --json").exits(1).json();
+    let hunted = dir.line("hunt small.toml --runs 3000 --bug everything-sent-twice --json").exits(1).json();
+    assert_eq!(hunted["findings"], json!([]));
+    for shifts in [&swept["scenarios"][0]["unusual"], &hunted["unusual"]] {
+        assert!(
+            shifts[0]["usual"]["that"].as_str().is_some_and(|claim| claim.starts_with("peer-")),
+            "{shifts}"
+        );
+    }
+}

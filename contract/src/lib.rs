@@ -47,8 +47,9 @@ pub use log::{Log, RecoveredLog};
 pub use membership::Membership;
 pub use observe::{NoObserver, Observer};
 pub use replica::{
-    Answers, Channel, Cluster, Command, Control, Effect, Effects, Entry, FailureModel, JournalRecord,
-    LogShape, Payload, Profile, ProtocolOptions, Recovered, Replica, Role, SnapshotChunk, View,
+    Acknowledgement, Answers, Channel, Cluster, Command, Control, Effect, Effects, Entry, FailureModel,
+    JournalRecord, LogShape, Payload, Profile, ProtocolOptions, Recovered, Replica, Role, SnapshotChunk,
+    View,
 };
 pub use service::{Service, Standing};
 pub use time::Time;

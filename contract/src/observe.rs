@@ -2,7 +2,7 @@
 
 use crate::engine::Batch;
 use crate::env::Rejection;
-use crate::ids::{Address, Index, Mark, NodeId, Token};
+use crate::ids::{Address, Index, Mark, NodeId, RequestId, Token};
 use crate::replica::{Control, Effect, Entry, Replica, View};
 
 /// Watches the replicas of a run. It sees effects before they are carried out, and changes nothing.
@@ -11,6 +11,15 @@ pub trait Observer<R: Replica>: 'static {
     fn started(&self, node: NodeId, view: &View, recovered: &[R::Record], applied: Mark);
     /// A replica handled one event.
     fn stepped(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]);
+    /// Follows [`Observer::stepped`] with the replica itself, unless a scheduler has placed it.
+    fn inspect(&self, _node: NodeId, _replica: &R, _view: &View, _effects: &[Effect<R>]) {}
+
+    /// A replica is about to get a peer's message.
+    fn receives(&self, _node: NodeId, _from: NodeId) {}
+
+    /// A replica is about to get a client's read.
+    fn reads(&self, _node: NodeId, _request: RequestId) {}
+
     /// A replica is about to be notified that a write or an installation is durable.
     fn durable(&self, _node: NodeId, _token: Token) {}
     /// A node's service has computed the changes of the entry at `index`. They are about to be written.

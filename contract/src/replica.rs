@@ -288,6 +288,16 @@ pub trait JournalRecord {
     }
 }
 
+/// The part of a replica's state that a message vouches for. It must be durable before the message leaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Acknowledgement {
+    /// The entry that the sender's log has at this index.
+    Entry(Index),
+    /// The sender's latest [hard state](JournalRecord::is_hard_state), such as its vote.
+    HardState,
+}
+
 /// An operator's request to a replica.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -418,6 +428,11 @@ pub trait Replica: Clone + Debug + Eq + Hash + Send + Sync + Sized + 'static {
         None
     }
 
+    /// What a message vouches for. The monitor `acknowledged-durable` checks it.
+    fn acknowledgement(_message: &Self::Message) -> Option<Acknowledgement> {
+        None
+    }
+
     /// Starts from the state recovered from disk.
     fn start(
         cluster: &Cluster<Self::Options>,
@@ -464,6 +479,11 @@ pub trait Replica: Clone + Debug + Eq + Hash + Send + Sync + Sized + 'static {
     fn view(&self) -> View;
     /// The membership, as far as this replica knows.
     fn membership(&self) -> &Membership;
+
+    /// Whether the replica may serve reads without asking a quorum.
+    fn holds_lease(&self) -> bool {
+        false
+    }
 }
 
 /// A protocol's options.

@@ -17,7 +17,7 @@ use crate::queue::Queue;
 use crate::seat::Seat;
 use crate::setup::{HostError, HostStats, Setup};
 use crate::shared::SharedJournal;
-use crate::snapshot::{self, LARGE_BYTES, SpoolBacklog};
+use crate::snapshot::{self, SnapshotSizes, SpoolBacklog};
 
 /// The packet type for servers of protocol `R` and service `S`, and for their clients.
 pub type PacketOf<R, S> = Packet<<R as Replica>::Message, <S as Service>::Op, <S as Service>::Ret>;
@@ -131,7 +131,7 @@ where
     }
 
     fn spool(&mut self, snapshot: Mark, offset: u64, bytes: &mut Vec<u8>) {
-        if bytes.len() >= LARGE_BYTES {
+        if bytes.len() >= self.inner.snapshot_sizes().large_bytes {
             self.inner.backlog.grow(bytes.len());
             self.inner.tasks.push(ApplyJob::Spool { snapshot, offset, bytes: std::mem::take(bytes) });
         }
@@ -147,6 +147,13 @@ where
                 effects,
             ),
             false => setup.observer.stepped(seat.replica, before, after, effects),
+        }
+    }
+
+    fn inspect(&mut self, replica: &R, view: &View, effects: &[Effect<R>]) {
+        let GroupState { setup, seat, .. } = self.inner;
+        if !seat.is_placed {
+            setup.observer.inspect(seat.replica, replica, view, effects);
         }
     }
 }
@@ -169,6 +176,10 @@ where
     E: Engine,
     V: Env<PacketOf<R, S>>,
 {
+    pub(crate) fn snapshot_sizes(&self) -> SnapshotSizes {
+        SnapshotSizes::of(&self.setup.options)
+    }
+
     pub(crate) fn send(&self, to: NodeId, message: R::Message) {
         let (env, Some((to, group))) = (&self.setup.env, self.seat.address(to)) else { return };
         match self.profile.channel {
@@ -230,6 +241,7 @@ where
         coalescer: HeartbeatCoalescer<R::Message>,
     ) -> Self {
         let profile = R::profile(&setup.cluster.options);
+        let backlog = SpoolBacklog::new(SnapshotSizes::of(&setup.options));
         let inner = GroupState {
             seat: Seat { group: setup.cluster.group, replica: setup.cluster.me, is_placed },
             placed: RefCell::default(),
@@ -247,7 +259,7 @@ where
             chores: Queue::default(),
             flush_wanted: Cell::new(false),
             release_wanted: Cell::new(false),
-            backlog: SpoolBacklog::new(),
+            backlog,
             snapshots_installed: Cell::new(0),
         };
         let group = Self { inner: Rc::new(inner) };
@@ -360,6 +372,7 @@ where
         if let Some(early) = &mut *self.inner.early.borrow_mut() {
             return early.push((peer, PeerEvent::Message(message)));
         }
+        self.inner.setup.observer.receives(self.inner.seat.replica, peer);
         self.with_host(|host, driver| host.message(peer, message, driver));
     }
 
@@ -397,6 +410,7 @@ where
         let (seq, read) = (request.seq, is_read.then(|| request.op.clone()));
         let asked = WaitingCaller::Client { from, seq, read };
         if is_read {
+            self.inner.setup.observer.reads(self.inner.seat.replica, id);
             self.with_host(|host, driver| host.read(id, asked, driver));
         } else {
             let command = Command { proposed_at: self.inner.setup.env.now(), data: S::encode(&request) };

@@ -103,11 +103,12 @@ where
             let (mut from, mut has_more) = (Vec::new(), true);
             while has_more {
                 let before = bytes;
-                has_more = visit_page(&store, family, &mut from, |key, value| {
-                    bytes += key.len() + value.len();
-                    keys += 1;
-                })
-                .await?;
+                has_more =
+                    visit_page(&store, family, self.inner.snapshot_sizes(), &mut from, |key, value| {
+                        bytes += key.len() + value.len();
+                        keys += 1;
+                    })
+                    .await?;
                 self.inner.setup.env.computed(bytes - before).await;
             }
         }

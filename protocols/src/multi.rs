@@ -17,6 +17,7 @@ use contract::{
 use serde::{Deserialize, Serialize};
 
 use crate::kv::{KvService, decode, encode, repeated, session_key, user_key};
+use crate::words::separated;
 
 /// The largest value.
 pub const VALUE_BYTES_MAX: usize = 1 << 20;
@@ -146,6 +147,13 @@ async fn run(multi: &Multi, store: &impl ReadStore, batch: &mut Batch) -> Result
     Ok(Outcome::Done(results))
 }
 
+impl MultiService {
+    /// Decodes the request in a command.
+    pub fn decode(command: &[u8]) -> Request<Multi> {
+        decode(command, "a command")
+    }
+}
+
 impl Service for MultiService {
     type Op = Multi;
     type Ret = Outcome;
@@ -174,7 +182,7 @@ impl Service for MultiService {
         batch: &mut Batch,
     ) -> Result<Result<Outcome, Rejection>, EngineError> {
         let Some(command) = entry.command() else { return Ok(Ok(Outcome::Done(Vec::new()))) };
-        let Request { client, seq, op } = decode(&command.data, "a command");
+        let Request { client, seq, op } = Self::decode(&command.data);
         if let Some(session) = store.get(&session_key(client)).await?
             && let Some(answer) = repeated(&session, seq)
         {
@@ -222,12 +230,36 @@ impl WireSize for Outcome {
 
 impl fmt::Display for Multi {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}", self.0)
+        separated(f, self.0.iter())
+    }
+}
+
+impl fmt::Display for Step {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Kv(op) => op.fmt(f),
+            Self::Length(key) => write!(f, "length({key})"),
+            Self::Keys { from, limit } => write!(f, "keys({from}, {limit} at most)"),
+        }
+    }
+}
+
+impl fmt::Display for Stepped {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Kv(ret) => ret.fmt(f),
+            Self::Length(Some(length)) => write!(f, "{length}B"),
+            Self::Length(None) => f.write_str("nothing"),
+            Self::Keys(keys) => separated(f, keys.iter()),
+        }
     }
 }
 
 impl fmt::Display for Outcome {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{self:?}")
+        match self {
+            Self::Done(results) => separated(f, results.iter()),
+            Self::ValueTooLarge | Self::AnswerTooLarge => write!(f, "{self:?}"),
+        }
     }
 }

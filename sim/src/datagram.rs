@@ -69,6 +69,13 @@ impl<M: Clone + Hash + WireSize> WorldInner<M> {
         // An endpoint's incarnation number is odd when it is up and even when it is down. A receiver that is down may
         // restart before the message arrives, so address the message to its next incarnation.
         let to = Incarnation { number: to.number | 1, ..to };
+        if let Some(old) = &mut state.old_datagrams {
+            let mut datagrams = self.datagrams.borrow_mut();
+            let store = || datagrams.insert(Datagram { id, from, to, hash, bytes, message: message.clone() });
+            if let Some(replaced) = old.offer((from, to.endpoint), bytes, outcome.tie, store) {
+                datagrams.take(replaced);
+            }
+        }
         if let (Some((latency, tie)), true) = (outcome.copy, outcome.fate != MessageFate::Cut) {
             let arrival = Time(leaves.saturating_add(latency));
             state.stats.messages_duplicated += 1;
@@ -124,7 +131,8 @@ impl<M> WorldInner<M> {
         let Datagram { id, from, to, hash, bytes, .. } = *arriving;
         state.stats.events += 1;
         let cut = state.network.blocks.loses_arriving(from as usize, to.endpoint as usize);
-        let down = !state.is_alive(to);
+        let outlives_restart = || state.old_datagrams.as_ref().is_some_and(|old| old.includes(from));
+        let down = !(state.is_alive(to) || outlives_restart() && state.is_up(to.endpoint));
         let kind = if cut || down { DigestEventKind::Drop } else { DigestEventKind::Deliver };
         state.digest.event(kind, [state.now.0, state.pair(from, to.endpoint), hash]);
         if state.is_traced() {

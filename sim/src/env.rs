@@ -136,14 +136,23 @@ impl<M: Clone + Hash + WireSize + 'static> Env<M> for SimEnv<M> {
         self.inner.kernel.spawn(self.owner, Box::pin(task));
     }
 
-    /// Takes time only on a [machine](crate::World::share).
+    /// Takes time only on a [machine](crate::World::share), or with
+    /// [`WorldSettings::per_entry`](crate::config::WorldSettings::per_entry).
     #[inline]
     fn computed(&self, _: usize) -> impl Future<Output = ()> {
-        let state = &mut *self.inner.kernel.state.borrow_mut();
-        if state.machine.is_some() {
-            state.spend(self.owner.endpoint, |costs| nanos(costs.per_entry));
+        let per_entry = {
+            let state = &mut *self.inner.kernel.state.borrow_mut();
+            if state.machine.is_some() {
+                state.spend(self.owner.endpoint, |costs| nanos(costs.per_entry));
+            }
+            state.per_entry
+        };
+        let sleep = per_entry.map(|time| self.sleep(time));
+        async move {
+            if let Some(sleep) = sleep {
+                sleep.await;
+            }
         }
-        std::future::ready(())
     }
 }
 

@@ -20,6 +20,7 @@ use crate::latency::nanos;
 use crate::machine::SharedMachine;
 use crate::network::stream::{Connections, StreamDirection};
 use crate::network::{Network, code};
+use crate::old_datagrams::OldDatagrams;
 use crate::queue::{EventQueue, QueuedEventKind};
 use crate::rng::{Keys, Purpose, philox, up_to};
 use crate::slab::{Slab, SlabTicket};
@@ -132,6 +133,10 @@ pub(crate) struct KernelState {
     pub(crate) streams: StreamConfig,
     /// See [`WorldSettings::linux`].
     pub(crate) is_linux: bool,
+    /// See [`WorldSettings::old_datagrams`].
+    pub(crate) old_datagrams: Option<OldDatagrams>,
+    /// See [`WorldSettings::per_entry`].
+    pub(crate) per_entry: Option<std::time::Duration>,
     pub(crate) swizzle_actions: Slab<ClogOrRelease>,
     pub(crate) faults: ActiveFaults,
     pub(crate) digest: RollingDigest,
@@ -179,6 +184,8 @@ impl Kernel {
             connections: Connections::default(),
             streams: if settings.linux { config.streams.on_linux() } else { config.streams },
             is_linux: settings.linux,
+            old_datagrams: settings.old_datagrams.then(|| OldDatagrams::new(config.nodes)),
+            per_entry: settings.per_entry,
             swizzle_actions: Slab::default(),
             faults: ActiveFaults::new(keys),
             digest: RollingDigest::new(config.seed),

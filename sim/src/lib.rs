@@ -174,6 +174,7 @@ mod kernel;
 mod latency;
 mod machine;
 mod network;
+mod old_datagrams;
 mod platter;
 mod queue;
 pub mod rng;

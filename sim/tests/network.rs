@@ -11,7 +11,7 @@ use seedbed_sim::fault::{
 use seedbed_sim::{Blocking, Event, Fault, World, WorldConfig, net_profile};
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct NumberMessage(u64);
+pub(crate) struct NumberMessage(pub(crate) u64);
 
 impl fmt::Display for NumberMessage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -7,6 +7,7 @@ mod disk_model;
 mod keyed;
 mod machine;
 mod network;
+mod old_datagrams;
 mod page_cache;
 mod process;
 mod streams;

@@ -47,7 +47,9 @@ pub use ::run::{
     Harness, Measurements, NotRecorded, Recorded, RunContext, RunResult, RunSpec, SystemUnderTest, TraceSink,
     TransactionHistory,
 };
-pub use ::run::{commands, cost, measure, monitor, nemesis, plan, programs, report, spec, watch, workload};
+pub use ::run::{
+    commands, cost, measure, monitor, nemesis, plan, programs, report, spec, usual, watch, workload,
+};
 pub use compat::{client, run, run_plan as run, run_within};
 pub use contract::{Bug, Bugs, Control, Engine, EngineError, Seed, TornTail};
 #[cfg(feature = "explore")]

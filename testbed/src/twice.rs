@@ -5,12 +5,15 @@ use std::fmt;
 use std::rc::Rc;
 
 use run::{RunContext, RunSpec};
+use timeline::{Keep, Recorder, Timeline, What};
 
 use crate::registry::run_spec;
 use crate::report::{Report, Verdict};
 
 /// A sweep repeats one in this many seeds, even if it passes.
 const EVERY: u64 = 50;
+const WATCHED_REPEATS: u64 = 4;
+const WATCHED_EVENTS: usize = 1 << 16;
 /// The maximum number of lines compared. They take a few hundred megabytes.
 const LINES_MAX: usize = 1_000_000;
 /// How many runs are compared with the first. A map with two keys has the same order in every second run.
@@ -24,6 +27,26 @@ pub fn is_due(index: u64, report: &Report) -> bool {
 
 pub(crate) fn is_due_at(index: u64, is_violation: bool) -> bool {
     is_violation || index.is_multiple_of(EVERY)
+}
+
+/// Repeats a run of a sweep. The first few repeats are traced and recorded, and their texts are formatted.
+///
+/// Replays and reports do that with a failure. They would be worthless if it changed the run, or panicked.
+pub(crate) fn watched<T>(spec: &RunSpec, index: u64, run: impl FnOnce(RunContext) -> T) -> T {
+    if index >= WATCHED_REPEATS * EVERY || !index.is_multiple_of(EVERY) {
+        return run(RunContext::default());
+    }
+    let keep = Keep { events: WATCHED_EVENTS, ..Keep::default() };
+    let recorder = Recorder::new(Timeline::new(&spec.system.name, spec.world.nodes, keep));
+    let mut context = RunContext::tracing(Some(Box::new(|_| ())));
+    context.recorder = recorder.clone();
+    let result = run(context);
+    for event in recorder.take().events {
+        if let What::Send { text, .. } | What::Write(text) = event.what {
+            drop(format!("{text:#}"));
+        }
+    }
+    result
 }
 
 /// Whether two runs of a spec were the same.

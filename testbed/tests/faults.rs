@@ -45,9 +45,12 @@ fn random_faults_cover_every_kind_and_obey_the_overlap_limit() {
     for seed in 0..200 {
         let usual = plan(SWARM, &[], seed);
         assert!(
-            usual.faults.iter().all(|fault| !matches!(fault.action.kind, Kind::Rollback | Kind::LostFile))
+            usual
+                .faults
+                .iter()
+                .all(|fault| !matches!(fault.action.kind, Kind::Rollback | Kind::LostFile | Kind::Redeliver))
         );
-        let named = plan(SWARM, &[r#"swarm.kinds=["rollback", "lost-file"]"#], seed);
+        let named = plan(SWARM, &[r#"swarm.kinds=["rollback", "lost-file", "redeliver"]"#], seed);
         let named: BTreeSet<Kind> = named.faults.iter().map(|fault| fault.action.kind).collect();
         named.into_iter().for_each(|kind| *on.entry(kind).or_default() += 1);
         let plan = usual;

@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use seedbed_testbed::plan::Plan;
 use seedbed_testbed::refresh::refresh;
 use seedbed_testbed::replay::{Replay, SavedRun};
 use seedbed_testbed::shrink::{Effort, InTurn};
@@ -23,13 +24,12 @@ fn saved_runs(folder: &str) -> Vec<(String, SavedRun)> {
     found
 }
 
-/// The replays that the released type can hold. A `Plan` has neither placement nor SQL.
+/// The replays that the released type can hold. A `Plan` lacks placement, SQL and the newer settings.
 pub(crate) fn replays() -> Vec<(String, Replay)> {
-    let unplaced = saved_runs("../replays")
-        .into_iter()
-        .filter(|(_, saved)| saved.spec.placement.is_none() && saved.spec.sql.is_none());
+    let is_plan = |spec: &RunSpec| RunSpec::from(&Plan::from(spec.clone())) == *spec;
+    let plans = saved_runs("../replays").into_iter().filter(|(_, saved)| is_plan(&saved.spec));
     let load = |path: &str| Replay::load(Path::new(path)).expect("the replay should load");
-    unplaced.map(|(path, _)| (path.clone(), load(&path))).collect()
+    plans.map(|(path, _)| (path.clone(), load(&path))).collect()
 }
 
 fn report_of(spec: &RunSpec) -> Report {
@@ -54,13 +54,18 @@ fn saved_replays_pass_when_their_planted_bug_is_removed() {
     }
 }
 
+pub(crate) fn saved_run(name: &str) -> SavedRun {
+    SavedRun::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../replays/{name}.json")))
+        .expect(name)
+}
+
 pub(crate) fn replay(name: &str) -> Replay {
-    Replay::load(&Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../replays/{name}.json"))).expect(name)
+    saved_run(name).into()
 }
 
 #[test]
 fn refresh_finds_the_saved_failure_in_another_world_unless_the_bug_is_gone() {
-    let mut saved = SavedRun::from(replay("lost-journal-ignored"));
+    let mut saved = saved_run("lost-journal-ignored");
     let search =
         |saved: &SavedRun, runs| refresh(saved, Effort { runs, events: 1_000_000 }, &InTurn, &mut |_| true);
     saved.spec.world.seed.0 += 1;

@@ -3,6 +3,7 @@
 mod branches;
 mod client_faults;
 mod courses;
+mod degradation;
 mod determinism;
 mod expectations;
 mod experiments;

@@ -1,4 +1,4 @@
-//! `seedbed budget`: learns what operations cost under faults, and prints budgets for `check.cost`.
+//! `seedbed budget`: learns what operations cost under faults, and prints `check.cost` and `check.usual`.
 
 use std::path::PathBuf;
 use std::sync::{Mutex, OnceLock};
@@ -8,7 +8,7 @@ use serde_json::{Map, json};
 use testbed::cost::{CHECK, COSTS};
 use testbed::scenario::{Scenario, Seeds};
 use testbed::shrink::Workers;
-use testbed::{RunContext, Seed, Verdict};
+use testbed::{RunContext, RunResult, Seed, Verdict, usual};
 
 use super::reproduce;
 use super::sweep::progress::{ProgressReporter, RunCounts};
@@ -63,7 +63,9 @@ pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
         runs[index].get_or_init(|| costs(&scenario, args.seeds.get(index as u64))).is_err()
     });
     drop(progress);
-    let mut runs = runs.into_iter().map_while(OnceLock::into_inner).collect::<Result<Vec<_>, _>>()?;
+    let (mut runs, values): (Vec<_>, Vec<_>) =
+        runs.into_iter().map_while(OnceLock::into_inner).collect::<Result<_, _>>()?;
+    let claims = usual::learn(&values);
     let mut table_lines = vec![["per operation", "median", "p99", "highest"].map(str::to_owned).to_vec()];
     let (mut budgets, mut document) = (Vec::new(), Map::new());
     for (index, cost) in COSTS.iter().enumerate() {
@@ -78,6 +80,7 @@ pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
             json!({ "median": median, "p99": p99, "highest": highest, "budget": budget }),
         );
     }
+    document.insert("usual".to_owned(), json!(claims));
     if args.json {
         term.json(&document.into());
     }
@@ -87,12 +90,16 @@ pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
         "{name}: {runs}\n{}add this line under [check]:\ncost = {{ {budgets} }}\n",
         table(2, &table_lines)
     );
-    term.write(Terminal::people(args.json), &text);
+    let claims =
+        String::from_iter(claims.iter().map(|claim| format!("\"{}\" = {}\n", claim.that, claim.share)));
+    term.write(Terminal::people(args.json), &format!("{text}and add this table:\n[check.usual]\n{claims}"));
     Ok(Exit::Holds)
 }
 
-fn costs(scenario: &Scenario, seed: Seed) -> Result<[f64; COSTS.len()], Problem> {
-    let report = testbed::run_spec(&scenario.spec(seed, None)?, RunContext::default()).report;
+/// The costs of one run, and its values for the usual claims.
+fn costs(scenario: &Scenario, seed: Seed) -> Result<([f64; COSTS.len()], Vec<f64>), Problem> {
+    let RunResult { report, measurements, .. } =
+        testbed::run_spec(&scenario.spec(seed, None)?, RunContext::default());
     match &report.verdict {
         Verdict::Ok => {}
         // This command computes a new cost budget. So accept a run whose only violation is exceeding the old budget.
@@ -105,5 +112,5 @@ fn costs(scenario: &Scenario, seed: Seed) -> Result<[f64; COSTS.len()], Problem>
             return Err(Problem::refused(format!("seed {seed}: {other}"), help));
         }
     }
-    Ok(COSTS.map(|cost| cost.of(&report)))
+    Ok((COSTS.map(|cost| cost.of(&report)), usual::values(&measurements)))
 }

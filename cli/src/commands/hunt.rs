@@ -15,6 +15,7 @@ use testbed::shrink::Workers;
 use testbed::sweep::saved::ReplayFolder;
 use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
+use testbed::usual::Shift;
 use testbed::{RunContext, Seed, Verdict};
 
 use super::sweep::args::RunSelectionArgs;
@@ -74,6 +75,8 @@ struct HuntResults {
     /// How many runs had no verdict, and why the first had none.
     inconclusive: Option<(u64, String)>,
     met_bug: bool,
+    /// The usual claims that have become rare, each with its scenario.
+    shifts: Vec<(String, Shift)>,
     difference: Option<Difference>,
 }
 
@@ -151,6 +154,9 @@ impl HuntDriver<'_> {
                 }
             }
             hunt.learn(taken);
+            let shifts =
+                hunts.iter().flat_map(|hunt| hunt.shifts().map(|shift| (hunt.scenario().name(), shift)));
+            results.shifts = shifts.collect();
             self.progress.lock().expect("a worker panicked while holding the progress lock").1 =
                 RunCounts { runs: results.runs, violations: results.found.len() as u64 };
         }
@@ -192,7 +198,8 @@ impl HuntDriver<'_> {
 
 impl HuntResults {
     fn end(&self, args: &HuntArgs) -> Option<End> {
-        let is_full = self.found.len() >= args.max_failures as usize || self.difference.is_some();
+        let is_full =
+            self.found.len() + self.shifts.len() >= args.max_failures as usize || self.difference.is_some();
         is_full.then_some(End::Failures).or((args.runs == Some(self.runs)).then_some(End::Done))
     }
 

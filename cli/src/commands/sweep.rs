@@ -34,6 +34,7 @@ use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 use crate::term::Terminal;
 use crate::text::command_line;
+use crate::thread_pool::threads;
 use crate::version::VERSION;
 use args::{MAX_FAILURES, OutputArgs, SweepArgs, flag, option};
 use progress::{ProgressReporter, RunCounts};
@@ -83,7 +84,10 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
         }
         progress.tick(watch.elapsed(), || RunCounts::of(&sweep));
         let is_late = args.time.is_some_and(|time| watch.elapsed() >= time);
-        let is_enough = sweep.findings().count() >= max_failures as usize;
+        // The runs that have begun still count, and must not take the proof of a shift away.
+        let shifts = sweep.scenarios.iter().flat_map(|totals| totals.shifts());
+        let shifts = shifts.filter(|shift| shift.survives(threads(args.jobs) as u64)).count();
+        let is_enough = sweep.findings().count() + shifts >= max_failures as usize;
         Ok(is_enough.then_some(End::Failures).or(is_late.then_some(End::Time)))
     });
     drop(progress);

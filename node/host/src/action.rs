@@ -111,6 +111,9 @@ pub trait Driver<R: Replica, W> {
     fn spool(&mut self, _snapshot: Mark, _offset: u64, _bytes: &mut Vec<u8>) {}
     /// Called after the replica has handled an event, before its effects are carried out.
     fn stepped(&mut self, _before: &View, _after: &View, _effects: &[Effect<R>]) {}
+
+    /// Follows [`Driver::stepped`] with the replica itself.
+    fn inspect(&mut self, _replica: &R, _view: &View, _effects: &[Effect<R>]) {}
 }
 
 impl<R: Replica, W> Driver<R, W> for Vec<Action<R, W>> {

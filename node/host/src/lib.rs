@@ -266,6 +266,7 @@ impl<R: Replica, W> Host<R, W> {
         let after = self.replica.view();
         let before = std::mem::replace(&mut self.view, after);
         driver.stepped(&before, &after, self.fx.list());
+        driver.inspect(&self.replica, &after, self.fx.list());
         let mut fx = std::mem::take(&mut self.fx);
         for effect in fx.drain() {
             self.carry_out(effect, driver);

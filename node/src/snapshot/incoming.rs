@@ -7,15 +7,10 @@ use contract::{
 };
 
 use super::encoding::Decoder;
-use super::{LARGE_BYTES, applied_mark, directory, encode_pointer, pointer, spool_name};
+use super::{SnapshotSizes, applied_mark, directory, encode_pointer, pointer, spool_name};
 use crate::group::{Group, PacketOf};
 use crate::inventory::replace_file;
 use crate::setup::HostError;
-
-/// How many pairs an installation writes in one batch.
-const PAIRS_PER_BATCH: usize = 512;
-/// While more bytes than this wait for the spool, the replica's messages wait too. That slows the sender down.
-const BACKLOG_BYTES_MAX: usize = 8 << 20;
 
 /// The file with the first bytes of an incoming snapshot. It need not survive a crash.
 pub(crate) struct Spool<F> {
@@ -27,12 +22,13 @@ pub(crate) struct Spool<F> {
 /// The bytes on their way to the spool, and the messages that wait for them.
 pub(crate) struct SpoolBacklog<M> {
     bytes: Cell<usize>,
+    bytes_max: usize,
     delayed: RefCell<Vec<(NodeId, M)>>,
 }
 
 impl<M> SpoolBacklog<M> {
-    pub(crate) fn new() -> Self {
-        Self { bytes: Cell::new(0), delayed: RefCell::default() }
+    pub(crate) fn new(sizes: SnapshotSizes) -> Self {
+        Self { bytes: Cell::new(0), bytes_max: sizes.backlog_bytes_max(), delayed: RefCell::default() }
     }
 
     pub(crate) fn grow(&self, bytes: usize) {
@@ -41,7 +37,7 @@ impl<M> SpoolBacklog<M> {
 
     #[inline]
     pub(crate) fn is_full(&self) -> bool {
-        self.bytes.get() > BACKLOG_BYTES_MAX
+        self.bytes.get() > self.bytes_max
     }
 
     pub(crate) fn delay(&self, to: NodeId, message: M) {
@@ -57,6 +53,7 @@ impl<M> SpoolBacklog<M> {
 /// Writes a snapshot's pairs to an empty store.
 struct Loader<'a, E> {
     store: &'a E,
+    sizes: SnapshotSizes,
     decoder: Decoder,
     batch: Batch,
     batch_bytes: usize,
@@ -68,7 +65,9 @@ impl<E: Engine> Loader<'_, E> {
         while let Some((family, key, value)) = self.decoder.next_pair() {
             self.batch.put_in(family, key, value);
             self.batch_bytes += key.len() + value.len();
-            if self.batch.changes.len() == PAIRS_PER_BATCH || self.batch_bytes >= LARGE_BYTES {
+            if self.batch.changes.len() == self.sizes.batch_pairs()
+                || self.batch_bytes >= self.sizes.large_bytes
+            {
                 self.batch_bytes = 0;
                 self.store.write(std::mem::take(&mut self.batch), Durability::Lazy).await?;
             }
@@ -131,13 +130,19 @@ where
         setup.fs.remove_dir(&folder).await?;
         setup.fs.create_dir(&folder).await?;
         let store = E::open(&setup.fs, &folder, &setup.engine).await?;
-        let mut loader =
-            Loader { store: &store, decoder: Decoder::default(), batch: Batch::default(), batch_bytes: 0 };
+        let sizes = self.inner.snapshot_sizes();
+        let mut loader = Loader {
+            store: &store,
+            sizes,
+            decoder: Decoder::default(),
+            batch: Batch::default(),
+            batch_bytes: 0,
+        };
         if let Some(spool) = spool {
             // The spool may be left from an abandoned transfer.
             let length = if spool.snapshot == snapshot { spool.length } else { 0 };
-            for offset in (0..length).step_by(LARGE_BYTES) {
-                let size = (length - offset).min(LARGE_BYTES as u64) as usize;
+            for offset in (0..length).step_by(sizes.large_bytes) {
+                let size = (length - offset).min(sizes.large_bytes as u64) as usize;
                 loader.load(&storage::read_at(&spool.file, offset, size).await?).await?;
                 setup.env.computed(size).await;
             }

@@ -8,19 +8,18 @@
 mod encoding;
 mod incoming;
 mod outgoing;
+mod sizes;
 
 use contract::{Batch, Fs, FsError, Mark, OpenMode, ReadStore};
 
 pub(crate) use self::incoming::SpoolBacklog;
 pub(crate) use self::outgoing::{Sender, visit_page};
+pub(crate) use self::sizes::SnapshotSizes;
 use crate::inventory::POINTER;
 use crate::setup::HostError;
 
 /// The host's keys begin with a zero byte; this one holds how far the log has been applied.
 pub(crate) const APPLIED: &[u8] = b"\0applied";
-/// A snapshot of this size is streamed: neither its sender nor its receiver holds it in memory.
-pub(crate) const LARGE_BYTES: usize = 1 << 20;
-
 const STATES: &str = "state-";
 const SPOOL: &str = "SNAPSHOT.new";
 

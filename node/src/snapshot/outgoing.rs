@@ -4,7 +4,7 @@
 //! of its own, and cuts it into sections. Each chunk is then read from one section.
 //!
 //! The receiver needs the entries after the snapshot, however long the transfer takes. So the log is *held*: it is not
-//! trimmed past a large snapshot until it has grown by [`HELD_BYTES_MAX`].
+//! trimmed past a large snapshot until it has grown by [`SnapshotSizes::held_bytes_max`].
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;
@@ -16,16 +16,11 @@ use contract::{
 use host::{Outgoing, Work};
 
 use super::encoding::{length_bytes, pair_bytes, push_length, push_pair};
-use super::{KeyValuePairs, LARGE_BYTES};
+use super::{KeyValuePairs, SnapshotSizes};
 use crate::apply::ApplyJob;
 use crate::bugs;
 use crate::group::{Group, PacketOf};
 use crate::setup::HostError;
-
-/// How far the log may grow behind a large snapshot. A transfer that takes longer starts again.
-const HELD_BYTES_MAX: usize = 64 << 20;
-/// The pairs that one read of the engine visits.
-const PAGE_PAIRS: usize = 256;
 
 /// The snapshots that a replica sends. The apply task owns them.
 pub(crate) struct Sender<T> {
@@ -69,6 +64,7 @@ struct Section {
 pub(crate) async fn visit_page(
     state: &impl ReadStore,
     family: Family,
+    sizes: SnapshotSizes,
     from: &mut Vec<u8>,
     mut visit: impl FnMut(&[u8], &[u8]),
 ) -> Result<bool, EngineError> {
@@ -77,24 +73,29 @@ pub(crate) async fn visit_page(
         key.clone_into(&mut last);
         visit(key, value);
     };
-    let visited = state.visit(Range { from, ..Range::all() }.of(family), PAGE_PAIRS, &mut pair).await?;
+    let visited =
+        state.visit(Range { from, ..Range::all() }.of(family), sizes.page_pairs(), &mut pair).await?;
     last.push(0);
     *from = last;
-    Ok(visited == PAGE_PAIRS)
+    Ok(visited == sizes.page_pairs())
 }
 
 /// Returns the pairs of each family, or `None` if the state is large.
-async fn read_small(state: &impl ReadStore, families: u8) -> Result<Option<Vec<KeyValuePairs>>, EngineError> {
+async fn read_small(
+    state: &impl ReadStore,
+    families: u8,
+    sizes: SnapshotSizes,
+) -> Result<Option<Vec<KeyValuePairs>>, EngineError> {
     let (mut all, mut bytes) = (Vec::new(), 0);
     for family in (0..families).map(Family) {
         let (mut pairs, mut from, mut has_more) = (Vec::new(), Vec::new(), true);
         while has_more {
             let keep = |key: &[u8], value: &[u8]| {
                 bytes += pair_bytes(key, value);
-                pairs.extend((bytes < LARGE_BYTES).then(|| (key.to_vec(), value.to_vec())));
+                pairs.extend((bytes < sizes.large_bytes).then(|| (key.to_vec(), value.to_vec())));
             };
-            has_more = visit_page(state, family, &mut from, keep).await?;
-            if bytes >= LARGE_BYTES {
+            has_more = visit_page(state, family, sizes, &mut from, keep).await?;
+            if bytes >= sizes.large_bytes {
                 return Ok(None);
             }
         }
@@ -116,7 +117,7 @@ impl<T: ReadStore> LargeSnapshot<T> {
     async fn survey<P>(
         &self,
         families: u8,
-        chunk_bytes: usize,
+        sizes: SnapshotSizes,
         env: &impl Env<P>,
     ) -> Result<Vec<Section>, EngineError> {
         let (mut all, mut end) = (Vec::new(), 0);
@@ -129,12 +130,12 @@ impl<T: ReadStore> LargeSnapshot<T> {
                 let count = |key: &[u8], value: &[u8]| {
                     let bytes = pair_bytes(key, value);
                     page_bytes += bytes;
-                    match parts.last_mut().filter(|(.., size)| size + bytes <= chunk_bytes) {
+                    match parts.last_mut().filter(|(.., size)| size + bytes <= sizes.chunk_bytes) {
                         Some((_, pairs, size)) => (*pairs, *size) = (*pairs + 1, *size + bytes),
                         None => parts.push((key.to_vec(), 1, bytes)),
                     }
                 };
-                has_more = visit_page(&self.state, family, &mut from, count).await?;
+                has_more = visit_page(&self.state, family, sizes, &mut from, count).await?;
                 env.computed(page_bytes).await;
             }
             let total = parts.iter().map(|(_, pairs, _)| pairs).sum();
@@ -199,8 +200,8 @@ where
         if sender.large.is_none() {
             let (offset, is_due) = sender.small.plan(wanted, offset, applied);
             if is_due {
-                let state = store.snapshot();
-                match read_small(&state, families).await? {
+                let (state, sizes) = (store.snapshot(), self.inner.snapshot_sizes());
+                match read_small(&state, families, sizes).await? {
                     Some(mut pairs) => {
                         bugs::drop_last_pair(setup.cluster.bugs, &mut pairs);
                         setup.observer.holds(self.inner.seat.server(), applied.index, &pairs);
@@ -209,7 +210,8 @@ where
                     }
                     None => {
                         let large = Some(self.begin_survey(applied, state, families));
-                        *sender = Sender { small: Outgoing::default(), large, hold_left: HELD_BYTES_MAX };
+                        *sender =
+                            Sender { small: Outgoing::default(), large, hold_left: sizes.held_bytes_max() };
                     }
                 }
             }
@@ -263,7 +265,7 @@ where
         let (group, surveyed, generation) = (self.clone(), Rc::clone(&large), self.generation());
         self.spawn(async move {
             let setup = &group.inner.setup;
-            match surveyed.survey(families, setup.options.chunk_bytes, &setup.env).await {
+            match surveyed.survey(families, group.inner.snapshot_sizes(), &setup.env).await {
                 Ok(sections) => _ = surveyed.sections.set(sections),
                 // An installation has replaced the store and deleted its files.
                 Err(_) if group.generation() != generation => return,

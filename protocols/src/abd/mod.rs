@@ -27,8 +27,9 @@
 //!
 //! There is no log in which to detect that a put has already taken effect. A retried put would get a higher tag and
 //! restore its value after other puts had replaced it. So clients do not retry ([`Replica::RETRIES_ARE_SAFE`]). A
-//! request that the network duplicates is detected by its sequence number. There is no compare-and-set either: it would
-//! solve consensus, which registers cannot do wait-free (Herlihy, *Wait-Free Synchronization*, 1991).
+//! request that the network duplicates is detected by its sequence number. That number is not durable, so a request must
+//! not outlive a restart of its node, as on TCP. There is no compare-and-set either: it would solve consensus, which
+//! registers cannot do wait-free (Herlihy, *Wait-Free Synchronization*, 1991).
 //!
 //! # Deviations from the papers
 //!

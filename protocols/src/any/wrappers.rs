@@ -215,6 +215,12 @@ macro_rules! define_wrappers {
                 }
             }
 
+            fn acknowledgement(message: &AnyMessage) -> Option<contract::Acknowledgement> {
+                match message {
+                    $(AnyMessage::$name(message) => $name::acknowledgement(message),)*
+                }
+            }
+
             fn read_record<'de, D: Deserializer<'de>>(options: &AnyOptions, from: D) -> Result<AnyRecord, D::Error> {
                 match options {
                     $(AnyOptions::$name(options) => $name::read_record(options, from).map(AnyRecord::$name),)*
@@ -269,6 +275,10 @@ macro_rules! define_wrappers {
 
             fn membership(&self) -> &Membership {
                 each!(self, it => it.replica.membership(); $($name)*)
+            }
+
+            fn holds_lease(&self) -> bool {
+                each!(self, it => it.replica.holds_lease(); $($name)*)
             }
 
             fn on_disconnect(&mut self, peer: NodeId, fx: &mut Effects<Self>) {

@@ -6,6 +6,7 @@ use contract::{Entry, Epoch, Index, Mark, SnapshotChunk, WireSize};
 use serde::{Deserialize, Serialize};
 
 use super::config::Config;
+use crate::words::separated;
 
 /// A message between two replicas.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -194,14 +195,6 @@ impl fmt::Display for Message {
             }
         }
     }
-}
-
-fn separated<T: fmt::Display>(f: &mut fmt::Formatter<'_>, items: impl Iterator<Item = T>) -> fmt::Result {
-    for (offset, item) in items.enumerate() {
-        let space = if offset > 0 { " " } else { "" };
-        write!(f, "{space}{item}")?;
-    }
-    Ok(())
 }
 
 fn marks(f: &mut fmt::Formatter<'_>, entries: &[Entry]) -> fmt::Result {

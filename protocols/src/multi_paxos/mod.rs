@@ -108,8 +108,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use contract::{
-    Cluster, Command, Control, Effect, Effects, Entry, Epoch, Index, LogShape, Mark, Membership, NodeId,
-    Payload, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role, SnapshotChunk, Token, View,
+    Acknowledgement, Cluster, Command, Control, Effect, Effects, Entry, Epoch, Index, LogShape, Mark,
+    Membership, NodeId, Payload, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role,
+    SnapshotChunk, Token, View,
 };
 
 pub use config::Config;
@@ -209,6 +210,14 @@ impl Replica for MultiPaxos {
     type Message = Message;
     type Timer = Timer;
     type Record = Record;
+
+    fn acknowledgement(message: &Message) -> Option<Acknowledgement> {
+        match message {
+            Message::Accepted { slots, .. } => slots.last().copied().map(Acknowledgement::Entry),
+            Message::Prepare { .. } | Message::Promise { .. } => Some(Acknowledgement::HardState),
+            _ => None,
+        }
+    }
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
         assert_eq!(cluster.options.check(), Ok(()), "options must be validated before the replica starts");
@@ -413,6 +422,10 @@ impl Replica for MultiPaxos {
             commit: self.commit,
             broken: self.broken.map(Law::name),
         }
+    }
+
+    fn holds_lease(&self) -> bool {
+        matches!(&self.role, RoleState::Proposer(proposer) if proposer.lease.is_held())
     }
 
     fn membership(&self) -> &Membership {

@@ -143,6 +143,10 @@ impl ProtocolOptions for Options {
     fn check_for(&self, voters: usize) -> Result<(), String> {
         self.quorums(voters).map(|_| ()).map_err(|error| error.to_string())
     }
+
+    fn clock_drift_bound(&self) -> Option<u32> {
+        self.lease_reads.then_some(self.max_drift_ppm)
+    }
 }
 
 /// The quorum size of each phase. Quorums of different phases intersect (Flexible Paxos, §3).

@@ -62,6 +62,10 @@ pub(super) struct Lease {
 }
 
 impl Lease {
+    pub(super) fn is_held(&self) -> bool {
+        self.holds.is_some()
+    }
+
     /// Drops the lease, because the new membership has not granted it.
     pub(super) fn drop_lease(&mut self) {
         (self.holds, self.asked) = (None, None);
@@ -76,7 +80,7 @@ impl MultiPaxos {
         }
         let index = self.commit;
         // No other leader can exist during the lease, so serve the read without confirming leadership with a quorum.
-        let under_lease = self.proposer().lease.holds.is_some() && self.knows_commit();
+        let under_lease = self.proposer().lease.is_held() && self.knows_commit();
         if bugs::reads_locally(self, under_lease) {
             return fx.push(Effect::ReadAt { request, index });
         }

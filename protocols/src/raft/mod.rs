@@ -115,8 +115,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use contract::{
-    Cluster, Command, Control, Effect, Effects, Epoch, Index, Mark, Membership, NodeId, Payload,
-    ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role, SnapshotChunk, Token, View,
+    Acknowledgement, Cluster, Command, Control, Effect, Effects, Epoch, Index, Mark, Membership, NodeId,
+    Payload, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role, SnapshotChunk, Token, View,
 };
 
 pub use law::Law;
@@ -195,6 +195,16 @@ impl Replica for Raft {
     type Message = Message;
     type Timer = Timer;
     type Record = Record;
+
+    fn acknowledgement(message: &Message) -> Option<Acknowledgement> {
+        match message {
+            Message::AppendAck { matched, .. } => Some(Acknowledgement::Entry(*matched)),
+            Message::RequestVote { .. } | Message::Vote { granted: true, .. } => {
+                Some(Acknowledgement::HardState)
+            }
+            _ => None,
+        }
+    }
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
         assert_eq!(cluster.options.check(), Ok(()), "options must be validated before the replica starts");
@@ -381,6 +391,10 @@ impl Replica for Raft {
             commit,
             broken: self.broken.map(Law::name),
         }
+    }
+
+    fn holds_lease(&self) -> bool {
+        matches!(&self.role, RoleState::Leader(leading) if leading.lease.is_held())
     }
 
     fn membership(&self) -> &Membership {

@@ -173,19 +173,19 @@ impl Message {
     fn in_words(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Prepare { view, prev, entries, commit, .. } => {
-                write!(f, "Prepare, view {}, {} after {prev}, commit {commit}", view.0, count(entries))
+                write!(f, "Prepare, view {view}, {} after {prev}, commit {commit}", count(entries))
             }
-            Self::PrepareOk { view, op, .. } => write!(f, "PrepareOk, view {}, up to {op}", view.0),
-            Self::StartViewChange { view, .. } => write!(f, "StartViewChange, view {}", view.0),
+            Self::PrepareOk { view, op, .. } => write!(f, "PrepareOk, view {view}, up to {op}"),
+            Self::StartViewChange { view, .. } => write!(f, "StartViewChange, view {view}"),
             Self::DoViewChange { view, last_normal, log, commit, .. } => {
-                let (view, normal, last) = (view.0, last_normal.0, log.last());
+                let last = log.last();
                 write!(
                     f,
-                    "DoViewChange, view {view}, last normal in {normal}, log to {last}, commit {commit}"
+                    "DoViewChange, view {view}, last normal in {last_normal}, log to {last}, commit {commit}"
                 )
             }
             Self::StartView { view, log, commit } => {
-                write!(f, "StartView, view {}, log to {}, commit {commit}", view.0, log.last())
+                write!(f, "StartView, view {view}, log to {}, commit {commit}", log.last())
             }
             _ => write!(f, "{self}"),
         }

@@ -85,6 +85,7 @@
 //! - A server that fails to follow the elected leader waits one to two ticks before it looks again. `init-limit`
 //!   applies to each stage of a recovery, not to the whole. A learner that receives a snapshot is kept as long as it
 //!   answers pings.
+//! - A leader gives up if a late learner has accepted a later epoch. In ZooKeeper, that learner keeps failing to join.
 //! - Acknowledgements and commits are cumulative. A leader sends even its uncommitted transactions before NEWLEADER.
 //!   ZooKeeper sends those afterwards, as proposals.
 //! - Learners defer the delivery of earlier commits until UPTODATE.
@@ -123,8 +124,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use contract::{
-    Channel, Cluster, Command, Control, Effect, Effects, Entry, Epoch, Index, Mark, Membership, NodeId,
-    Payload, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role, SnapshotChunk, Token, View,
+    Acknowledgement, Channel, Cluster, Command, Control, Effect, Effects, Entry, Epoch, Index, Mark,
+    Membership, NodeId, Payload, ProtocolOptions, Recovered, Rejection, Replica, RequestId, Role,
+    SnapshotChunk, Token, View,
 };
 
 pub use law::Law;
@@ -186,6 +188,16 @@ impl Replica for Zab {
     type Message = Message;
     type Timer = Timer;
     type Record = Record;
+
+    fn acknowledgement(message: &Message) -> Option<Acknowledgement> {
+        match message {
+            Message::Ack { index } => Some(Acknowledgement::Entry(*index)),
+            Message::AckEpoch { fresh: true, .. } | Message::AckLeader { .. } => {
+                Some(Acknowledgement::HardState)
+            }
+            _ => None,
+        }
+    }
 
     fn start(cluster: &Cluster<Options>, durable: Recovered<Record>, fx: &mut Effects<Self>) -> Self {
         assert_eq!(cluster.options.check(), Ok(()), "invalid ZAB options");

@@ -104,6 +104,13 @@ pub struct WorldSettings {
     /// file is contiguous.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub extent_bytes: Option<NonZeroU64>,
+    /// Whether a datagram in flight outlives a restart of its receiver. The world then also keeps old datagrams for the
+    /// fault [`Redeliver`](crate::fault::Redeliver).
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub old_datagrams: bool,
+    /// The time that a server's apply task needs for an entry or a read. The server handles other events meanwhile.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub per_entry: Option<Duration>,
 }
 
 /// CPU costs. A node works serially, and events wait while it is busy.

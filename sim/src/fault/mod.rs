@@ -27,6 +27,7 @@ pub(crate) mod no_space;
 mod parameters;
 pub(crate) mod partition;
 pub(crate) mod pause;
+pub(crate) mod redeliver;
 pub(crate) mod reorder;
 pub(crate) mod rollback;
 pub(crate) mod short_read;
@@ -152,6 +153,8 @@ macro_rules! faults {
                 "at the end, a node restarts on a copy of its disk from the beginning" }
             LostFile { "lost-file" lost_file::LostFile, Nodes, Restart, Loses, [], [],
                 "a node crashes and loses one file or folder" }
+            Redeliver { "redeliver" redeliver::Redeliver, Nodes, Instant, None, [Share 0.1 to 1.0, By 0.0 to 0.01], [],
+                "copies of old datagrams reach a node, even from before its restarts" }
             $($more)*
         }
     };

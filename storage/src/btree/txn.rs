@@ -177,6 +177,11 @@ impl<'a, F: Fs> Txn<'a, F> {
         Ok((path, page, found))
     }
 
+    /// Whether no page has changed.
+    pub(super) fn is_empty(&self) -> bool {
+        self.touched.is_empty()
+    }
+
     /// Applies all changes atomically, as one batch.
     pub(super) fn commit(mut self) {
         let state = &mut *self.engine.0.state.borrow_mut();

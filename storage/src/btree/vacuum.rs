@@ -43,6 +43,8 @@ pub(super) fn due(header: &StoreHeader) -> Option<VacuumAction> {
 pub(super) struct VacuumCursor {
     family: Family,
     from: Vec<u8>,
+    /// The store's sequence number after the latest step, if no page has changed since this pass began.
+    idle_at: Option<u64>,
 }
 
 impl<F: Fs> BTree<F> {
@@ -60,7 +62,17 @@ impl<F: Fs> BTree<F> {
                 txn.header_mut().cut();
                 *cursor = VacuumCursor::default();
             }
-            VacuumAction::Move => txn.move_some(cursor).await?,
+            VacuumAction::Move => {
+                let has_wrapped = txn.move_some(cursor).await?;
+                let seq = self.0.state.borrow().seq;
+                let is_idle = cursor.idle_at == Some(seq) && txn.is_empty();
+                // The pages in the way belong to no tree, so further passes would spin for ever.
+                if is_idle && has_wrapped {
+                    let last = PageNo(pages - 1 - txn.header.free_at_end());
+                    return Err(self.corrupt(last, "page is neither used nor free"));
+                }
+                cursor.idle_at = (is_idle || has_wrapped).then_some(seq + 1);
+            }
         }
         assert!(txn.header.pages() <= pages, "vacuuming must not grow the store");
         txn.commit();
@@ -70,7 +82,8 @@ impl<F: Fs> BTree<F> {
 }
 
 impl<F: Fs> Txn<'_, F> {
-    async fn move_some(&mut self, cursor: &mut VacuumCursor) -> Result<(), EngineError> {
+    /// Returns whether the pass has ended.
+    async fn move_some(&mut self, cursor: &mut VacuumCursor) -> Result<bool, EngineError> {
         let mut leaves = 0;
         while leaves < LEAVES_AT_ONCE {
             let next = if self.header.root(cursor.family).exists() {
@@ -90,13 +103,13 @@ impl<F: Fs> Txn<'_, F> {
                         Some(family) => cursor.family = Family(family),
                         None => {
                             cursor.family = Family(0);
-                            return Ok(());
+                            return Ok(true);
                         }
                     }
                 }
             }
         }
-        Ok(())
+        Ok(false)
     }
 
     /// Whether a page lies beyond the size that the store needs, while a page within that size is free.

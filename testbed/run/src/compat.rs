@@ -109,7 +109,9 @@ impl From<&Plan> for RunSpec {
         let engine = engine.unwrap_or(EnginePlan { name: &plan.engine, ..EnginePlan::default() });
         let mut settings = WorldSettings::default();
         settings.machine = engine.machine;
-        let lists_files = plan.faults.iter().any(|fault| fault.action.kind == Kind::LostFile);
+        let has_fault = |kind| plan.faults.iter().any(|fault| fault.action.kind == kind);
+        settings.old_datagrams = has_fault(Kind::Redeliver);
+        let lists_files = has_fault(Kind::LostFile);
         let entry = |fault: PlannedFault| match fault.branch() {
             Some(branch) => ScheduleEntry::Branch { id: fault.id, branch },
             None => ScheduleEntry::Fault(fault),
@@ -135,6 +137,7 @@ impl From<&Plan> for RunSpec {
             zones: plan.zones,
             founders: plan.founders,
             checks: plan.checks,
+            recovery: Default::default(),
             expectations: plan.expectations,
             until: plan.until,
             warm_up: None,
@@ -149,6 +152,7 @@ impl From<&Plan> for RunSpec {
 pub fn system_of(protocol: &str, options: serde_json::Value) -> SystemSpec {
     let mut names = protocol.split(VERSION_SEPARATOR).map(str::to_owned);
     SystemSpec {
+        service: Default::default(),
         name: names.next().unwrap_or_default(),
         later_versions: names.collect(),
         options,
@@ -301,6 +305,7 @@ impl<'a> EnginePlan<'a> {
             cache_bytes: self.cache,
             flush_every: self.flush_every,
             journal_bytes: self.journal,
+            chunk_bytes: None,
             compresses: false,
             filter_bits: None,
             lists_files: false,

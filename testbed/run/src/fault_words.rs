@@ -78,6 +78,7 @@ pub(crate) fn describe_fault(fault: &Fault) -> String {
         Fault::NoSpace(it) => format!("{}'s disk has {} bytes left", it.node, it.left_bytes),
         Fault::Wipe(it) => format!("{}'s disk is wiped", it.node),
         Fault::LostFile(it) => format!("{} crashes and loses a file", it.node),
+        Fault::Redeliver(it) => format!("old datagrams reach {} again", it.node),
         _ => fault.to_string(),
     }
 }

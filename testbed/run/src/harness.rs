@@ -14,20 +14,24 @@ use crate::context::{RunContext, RunResult};
 use crate::counts::Operations;
 use crate::coverage::Coverage;
 use crate::expectations::MetricSnapshots;
-use crate::judge::{HistoryCheck, liveness};
+use crate::judge::HistoryCheck;
 use crate::limit::{self, Ask, Exceeded, Unfinished};
 use crate::measure::Sample;
 use crate::measurements::Measurements;
 use crate::nemesis::{Nemesis, SharedAlarms, Wake};
+use crate::progress::OperationProgress;
 use crate::records::{Records, SharedRecords};
 use crate::report::{Finding, Latency, Report, Verdict};
 use crate::spec::RunSpec;
 use crate::system::SystemUnderTest;
 use crate::watch::{Alert, Surroundings, Watch};
-use crate::{observe, panics};
+use crate::{liveness, observe, panics};
 
 /// How often a system is asked whether it still [needs overtime](SystemUnderTest::needs_overtime).
 const OVERTIME_STEP: Duration = Duration::from_millis(10);
+
+/// A search asks once in so many events whether a healed cluster has recovered in full.
+const SETTLED_EVERY: u64 = 8;
 
 /// The parts of a run that are the same for every system under test. `M` is the system's message type.
 #[non_exhaustive]
@@ -84,6 +88,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         }
         observe::begin(&recorder, &world, running);
         let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, &recorder)));
+        let deadline = spec.recovery.within.map(|within| spec.quiet_from + within);
+        records.borrow_mut().progress =
+            deadline.map(|deadline| OperationProgress::new(spec.quiet_from, deadline));
         let (judge, alarms) = (HistoryCheck::new(spec, keep_history), SharedAlarms::default());
         Self {
             spec: Rc::new(spec.clone()),
@@ -193,7 +200,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             Some(EarlyStopReason::Budget(what)) => Some(Verdict::Inconclusive { what }),
             Some(EarlyStopReason::Recovered) => None,
             None if system.owes_progress() => {
-                liveness(&self.spec, &self.records.borrow(), || system.describe_nodes())
+                liveness::finding(&self.spec, &self.world, &self.records.borrow(), &system)
+                    .map(Verdict::Violation)
             }
             None => {
                 // This system does not guarantee liveness, so do not require the final read of all keys to finish.
@@ -278,6 +286,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             if interest
                 .as_ref()
                 .is_some_and(|interest| interest.is_over(world.now(), spec, &records.borrow()))
+                && events % SETTLED_EVERY == 0
+                && liveness::is_settled(spec, &records.borrow(), system)
             {
                 return Some(EarlyStopReason::Recovered);
             }
@@ -298,10 +308,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         (verdict, last_verdict): (Option<Verdict>, Option<Verdict>),
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
-        let Self { spec, world, records, recorder, judge, keep_disks, warm, loaded, .. } = self;
+        let Self { spec, world, records, recorder, judge, keep_disks, warm, mut loaded, .. } = self;
         let records = &mut *records.borrow_mut();
-        let last = sample(&spec, &world, records, &system);
-        let unmet = expectations.unmet(&spec, &records.timings, &last);
+        let mut last = sample(&spec, &world, records, &system);
         system.close();
         let order = system.operation_order(records);
         records.close();
@@ -318,7 +327,11 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         drop((system, nemesis, world));
         let checked = judge.finish(verdict, records, &order, exceeded);
         let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
-        let mut verdict = match (checked, unmet) {
+        // Only the check of the history knows this count.
+        for sample in loaded.iter_mut().chain([&mut last]) {
+            sample.transactions.write_skews = records.counts.write_skews;
+        }
+        let mut verdict = match (checked, expectations.unmet(&spec, &records.timings, &last)) {
             (Verdict::Ok, Some(finding)) => Verdict::Violation(finding),
             (Verdict::Ok, None) => last_verdict.unwrap_or(Verdict::Ok),
             (verdict, _) => verdict,

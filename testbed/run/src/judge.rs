@@ -145,25 +145,6 @@ fn linearizable(
         .ok_or_else(|| limit.expect("the checker stopped early, but no limit was exceeded"))
 }
 
-/// Returns a violation if too few operations were answered in the quiet tail.
-pub(crate) fn liveness(
-    spec: &RunSpec,
-    records: &Records,
-    nodes: impl Fn() -> Vec<String>,
-) -> Option<Verdict> {
-    let liveness = spec.checks.liveness?;
-    if records.answered_in_quiet >= liveness.operations {
-        return None;
-    }
-    let message = format!(
-        "only {} operations were answered in the {} s after the faults had ended, {} were demanded",
-        records.answered_in_quiet,
-        liveness.after_heal.as_secs_f64(),
-        liveness.operations
-    );
-    Some(Verdict::Violation(Finding::of_run("liveness", message, nodes())))
-}
-
 fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Verdict {
     match verdict {
         checker::Verdict::Ok => Verdict::Ok,

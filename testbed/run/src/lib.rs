@@ -11,6 +11,7 @@
 //! [`watch`] and [`monitor`], then [`report`]. Scenarios and sweeps are in `seedbed-testbed`.
 
 pub mod arrivals;
+pub mod audit;
 pub mod commands;
 pub mod compat;
 mod context;
@@ -23,6 +24,7 @@ mod harness;
 mod hash;
 mod judge;
 pub mod limit;
+mod liveness;
 mod lock_holders;
 mod losses;
 pub mod measure;
@@ -35,6 +37,7 @@ pub mod panics;
 mod placement;
 pub mod plan;
 pub mod programs;
+mod progress;
 mod recording;
 pub mod records;
 mod replica_progress;
@@ -45,6 +48,7 @@ pub mod spec;
 pub mod sql;
 pub mod stability;
 mod system;
+pub mod usual;
 pub mod watch;
 mod words;
 pub mod workload;

@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use contract::Time;
 
-use crate::measure::{self, Sample, TimingLog, Window};
+use crate::measure::{self, Claim, Sample, TimingLog, Window};
 use crate::spec::RunSpec;
 
 /// The part of a run after its [warm-up](RunSpec::warm_up). A value is computed only when it is asked for.
@@ -29,8 +29,17 @@ impl Measurements {
 
     /// The value of a [measure](measure::described), or `None` for an unknown name.
     pub fn value(&self, name: &str) -> Option<f64> {
+        self.in_window(|window| window.value(name))
+    }
+
+    /// Whether a claim holds, and the measured value.
+    pub(crate) fn judge(&self, claim: &Claim) -> (bool, f64) {
+        self.in_window(|window| claim.judge_window(window))
+    }
+
+    fn in_window<T>(&self, read: impl FnOnce(&Window<'_>) -> T) -> T {
         let arrivals = &|from, until| self.spec.arrivals_between(from, until);
-        Window { from: &self.from, until: &self.until, log: &self.log, arrivals }.value(name)
+        read(&Window { from: &self.from, until: &self.until, log: &self.log, arrivals })
     }
 
     /// The values of all measures, by their names.

@@ -18,6 +18,7 @@ use crate::counts::{Availability, CompareAndSetCounts, Operations, TransactionCo
 use crate::lock_holders::LockHolders;
 use crate::measure::TimingLog;
 use crate::observe;
+use crate::progress::OperationProgress;
 use crate::report::{Finding, Latency};
 
 /// A longer wait without any answer counts as an outage.
@@ -43,6 +44,8 @@ pub struct Records {
     pub answered: u64,
     /// Operations invoked after the faults ended, and answered.
     pub answered_in_quiet: u64,
+    /// `None` unless the run demands progress of each kind of operation.
+    pub(crate) progress: Option<OperationProgress>,
     /// Operations given up.
     pub unknown: u64,
     /// The results of compare-and-sets.
@@ -91,6 +94,18 @@ pub enum TransactionActions {
     Other,
 }
 
+impl TransactionActions {
+    /// The kind of a transaction with these possible writes.
+    fn kind(&self) -> &'static str {
+        match self {
+            Self::Lists(writes) if !writes.is_empty() => "transaction that appends",
+            Self::Registers(writes) if !writes.is_empty() => "transaction that writes",
+            Self::Lists(_) | Self::Registers(_) => "read-only transaction",
+            Self::Other => "transaction",
+        }
+    }
+}
+
 impl fmt::Display for TransactionActions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let of_list = |action: &lists::Action| match action {
@@ -135,6 +150,7 @@ impl Records {
             timings: TimingLog::default(),
             answered: 0,
             answered_in_quiet: 0,
+            progress: None,
             unknown: 0,
             swaps: CompareAndSetCounts::default(),
             lock_holders: LockHolders::default(),
@@ -179,6 +195,7 @@ impl Records {
     /// Records the invocation of an operation.
     pub fn invoke(&mut self, now: Time, client: ClientId, arrival: u64, op: Op) -> OpId {
         self.count_invocation(now, client, arrival);
+        self.progress.iter_mut().for_each(|progress| progress.invoked(client, op.name()));
         self.recorder().with(|timeline| timeline.invoke(now, client, Rc::new(op.clone())));
         let id = self.history.invoke(now, client, op);
         if self.by_client.len() <= client.slot() {
@@ -213,7 +230,9 @@ impl Records {
         since: Time,
         outcome: &Outcome<R>,
     ) {
-        self.timings.end(client, (since, now), matches!(outcome, Outcome::Ok(_)));
+        let is_success = matches!(outcome, Outcome::Ok(_));
+        self.timings.end(client, (since, now), is_success);
+        self.progress.iter_mut().for_each(|progress| progress.ended(client, (since, now), is_success));
         match outcome {
             Outcome::Ok(_) => self.answered(now, since),
             Outcome::Fail => self.count_response(now),
@@ -230,6 +249,7 @@ impl Records {
         possible_writes: TransactionActions,
     ) {
         self.count_invocation(now, client, arrival);
+        self.progress.iter_mut().for_each(|progress| progress.invoked(client, possible_writes.kind()));
         self.recorder().with(|timeline| timeline.invoke(now, client, Rc::new("transaction")));
         let before = self.open.insert(client, (now, possible_writes));
         assert!(before.is_none(), "{client} already has an open transaction");

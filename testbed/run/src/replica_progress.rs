@@ -8,7 +8,7 @@ use contract::{Batch, Change, Family, Index, NodeId, Time};
 #[derive(Default)]
 pub(crate) struct GroupProgress {
     /// The highest index that any node has applied.
-    applied: Index,
+    pub(crate) applied: Index,
     /// The size of each value at that index.
     sizes: BTreeMap<Family, BTreeMap<Vec<u8>, usize>>,
     /// The sum of those sizes, and of their keys.

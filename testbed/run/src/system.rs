@@ -69,6 +69,11 @@ pub trait SystemUnderTest: FaultTarget {
     /// Describes each node's state, to show why a cluster does not recover.
     fn describe_nodes(&self) -> Vec<String>;
 
+    /// Describes a live member that lacks entries from before the faults ended, or a membership change that has not ended.
+    fn laggard(&self) -> Option<String> {
+        None
+    }
+
     /// Whether the system promises progress in its present state.
     fn owes_progress(&self) -> bool {
         true

@@ -9,10 +9,11 @@ use std::time::Duration;
 use contract::placement::Assignment;
 use contract::{
     Address, Batch, Control, Effect, Entry, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId,
-    Observer, OpId, Rejection, Replica, Role, Time, Token, View, WireSize,
+    Observer, OpId, Profile, Rejection, Replica, RequestId, Role, Time, Token, View, WireSize,
 };
 use timeline::{Blame, Detail, Recorder, Timeline};
 
+use crate::audit::{self, Audit};
 pub use crate::counts::Seen;
 use crate::coverage::{Coverage, GroupCoverage};
 use crate::losses::LostWriteDetector;
@@ -24,6 +25,7 @@ use crate::plan::{Event, Predicate};
 use crate::records::Records;
 use crate::replica_progress::GroupProgress;
 use crate::report::Finding;
+use crate::spec::RunSpec;
 use crate::stability::{self, Connectivity, StabilityMonitor};
 
 /// How many lost writes a finding names.
@@ -74,6 +76,7 @@ pub struct Watch<R: Replica> {
     world: RefCell<Option<Surroundings>>,
     recorder: Option<Recorder>,
     coverage: Option<RefCell<GroupCoverage>>,
+    audit: Option<RefCell<Audit<R>>>,
 }
 
 /// An event that the nemesis must handle at once.
@@ -133,6 +136,7 @@ impl<R: Replica> Watch<R> {
             world: RefCell::new(Some(world)),
             recorder: None,
             coverage: None,
+            audit: None,
         }
     }
 
@@ -141,6 +145,20 @@ impl<R: Replica> Watch<R> {
         let nodes = self.state.borrow().views.len();
         let coverage = coverage.is_on().then(|| GroupCoverage::new(coverage.clone(), nodes, self.log).into());
         Self { recorder: observe::of_events(recorder), coverage, ..self }
+    }
+
+    /// Adds the checks of the [audit](crate::audit) that a spec names. A placed group has none.
+    #[must_use]
+    pub fn audited(self, spec: &RunSpec, profile: &Profile<R::Timer>) -> Self {
+        let audit = Audit::new(&spec.checks.monitors, profile, spec.world.nodes.into(), spec.founders());
+        Self { audit: audit.filter(|_| spec.placement.is_none()).map(RefCell::new), ..self }
+    }
+
+    #[inline]
+    fn audit(&self, check: impl FnOnce(&mut Audit<R>) -> Option<audit::Violation>) {
+        if let Some((check, message)) = self.audit.as_ref().and_then(|audit| check(&mut audit.borrow_mut())) {
+            self.report_violation(&mut self.state.borrow_mut().finding, check.name(), message);
+        }
     }
 
     /// Creates a watch for replicas that are driven by hand. The time is the recorder's current step.
@@ -228,6 +246,11 @@ impl<R: Replica> Watch<R> {
     /// The longest time so far from a node's restart until it had applied all entries from before.
     pub fn longest_catch_up(&self) -> Duration {
         self.state.borrow().progress.longest_catch_up(self.now())
+    }
+
+    /// The highest index that any node has applied.
+    pub fn highest_applied(&self) -> Index {
+        self.state.borrow().progress.applied
     }
 
     /// The size of the keys and values that the group's service holds.
@@ -401,6 +424,19 @@ impl<R: Replica> Observer<R> for Watch<R> {
             state.losses.drain(..state.losses.len().saturating_sub(LOSSES_MAX));
         }
         self.check_monitors(|monitor| monitor.started(node, view, recovered));
+        self.audit(|audit| audit.started(node, view, recovered, applied));
+    }
+
+    fn inspect(&self, node: NodeId, replica: &R, view: &View, effects: &[Effect<R>]) {
+        self.audit(|audit| audit.stepped(node, replica, view, effects));
+    }
+
+    fn receives(&self, node: NodeId, from: NodeId) {
+        self.audit.iter().for_each(|audit| audit.borrow_mut().receives(node, from));
+    }
+
+    fn reads(&self, node: NodeId, request: RequestId) {
+        self.audit.iter().for_each(|audit| audit.borrow_mut().reads(node, request));
     }
 
     fn stepped(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) {
@@ -445,6 +481,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
     fn durable(&self, node: NodeId, token: Token) {
         self.record(|timeline, at| timeline.durable(at, (node, self.group), token));
         self.cover(|replicas| replicas.durable(node, token));
+        self.audit.iter().for_each(|audit| audit.borrow_mut().durable(node, token));
         self.state.borrow_mut().loss_detectors[node.slot()].durable(token);
     }
 

@@ -16,6 +16,7 @@ use run::workload::OperationGenerator;
 use transaction::{FinishedRequest, Session};
 
 use crate::client_env::Env;
+use crate::multi;
 use crate::service::AnyAnswer;
 use crate::transport::SimTransport;
 
@@ -113,6 +114,9 @@ impl KvClientDriver {
         let under_way = self.under_way.take().expect("a request ended, but no operation is in flight");
         let outcome = match answer {
             Some(AnyAnswer::Kv(ret)) => Outcome::Ok(ret),
+            Some(AnyAnswer::Multi(outcome)) => {
+                multi::answer(&op, *outcome).map_or(Outcome::Unknown, Outcome::Ok)
+            }
             Some(other) => unreachable!("unexpected answer to a key-value request: {other}"),
             None => Outcome::Unknown,
         };

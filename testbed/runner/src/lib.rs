@@ -11,6 +11,7 @@ pub mod cluster;
 mod compat;
 pub mod engine;
 mod minority;
+mod multi;
 mod notes;
 mod segment;
 mod service;

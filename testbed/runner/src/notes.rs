@@ -38,7 +38,7 @@ pub(crate) fn begin<R: Replica>(recorder: Recorder, world: &World<PacketOf<R>>, 
 fn asks(request: &contract::Request<AnyRequest>) -> Option<Detail> {
     let intent = match &request.op {
         AnyRequest::Percolator(op) => intent(op),
-        AnyRequest::Kv(_) => None,
+        AnyRequest::Kv(_) | AnyRequest::Multi(_) => None,
         AnyRequest::Sql(_) => return None,
     };
     let command = (!AnyService::is_read(&request.op)).then(|| AnyService::encode(request));

@@ -6,12 +6,14 @@ use std::hash::{Hash, Hasher};
 
 use contract::placement::{Heartbeat, Orders};
 use contract::{
-    Batch, Bytes, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service, Standing,
-    WireSize,
+    Batch, Bytes, ClientId, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service,
+    Standing, WireSize,
 };
 use protocols::KvService;
+use protocols::multi::MultiService;
 use protocols::percolator::{Layout, StoreService};
 use run::RunSpec;
+use run::spec::ServiceKind;
 
 use crate::segment::Segment;
 
@@ -171,6 +173,17 @@ macro_rules! services {
     };
 }
 
+/// Reads the client and the sequence number from a command of a key-value service.
+pub(crate) fn sender_decoder(service: ServiceKind) -> fn(&[u8]) -> (ClientId, u64) {
+    fn sender<Op>(request: Request<Op>) -> (ClientId, u64) {
+        (request.client, request.seq)
+    }
+    match service {
+        ServiceKind::Multi => |command| sender(MultiService::decode(command)),
+        _ => |command| sender(KvService::decode(command)),
+    }
+}
+
 /// The layout at the start of a run, if its replicas are placed.
 pub(crate) fn first_layout(spec: &RunSpec) -> Option<Layout> {
     Some(Layout::new(
@@ -187,5 +200,6 @@ services! {
         let service = StoreService::new(spec.bugs, group, spec.transactions.as_ref()?.regions());
         Some(first_layout(spec).into_iter().fold(service, StoreService::placed))
     };
+    Multi Box MultiService: |spec, _| (spec.system.service == ServiceKind::Multi).then_some(MultiService);
     Kv StoredInline KvService: |spec, _| Some(KvService { bugs: spec.bugs });
 }

@@ -8,15 +8,17 @@ use contract::{GroupId, NodeId, Request, Response, Service, TimerId};
 use protocols::percolator::{StoreOp, StoreRet, StoreService};
 use run::RunSpec;
 use run::records::SharedRecords;
+use run::spec::ServiceKind;
 use transaction::Transport;
 
 use crate::client_env::Env;
+use crate::multi;
 use crate::service::{AnyAnswer, AnyRequest};
 
 /// A request to one of the services.
 pub(crate) trait ServiceRequest {
     fn is_write(&self) -> bool;
-    fn into_any(self) -> AnyRequest;
+    fn into_any(self, service: ServiceKind) -> AnyRequest;
 }
 
 impl ServiceRequest for contract::kv::Op {
@@ -24,8 +26,12 @@ impl ServiceRequest for contract::kv::Op {
         !protocols::KvService::is_read(self)
     }
 
-    fn into_any(self) -> AnyRequest {
-        AnyRequest::Kv(self)
+    fn into_any(self, service: ServiceKind) -> AnyRequest {
+        if service == ServiceKind::Multi {
+            AnyRequest::Multi(Box::new(multi::command(self)))
+        } else {
+            AnyRequest::Kv(self)
+        }
     }
 }
 
@@ -34,7 +40,7 @@ impl ServiceRequest for StoreOp {
         !StoreService::is_read(self)
     }
 
-    fn into_any(self) -> AnyRequest {
+    fn into_any(self, _: ServiceKind) -> AnyRequest {
         AnyRequest::Percolator(Box::new(self))
     }
 }
@@ -52,12 +58,18 @@ pub(crate) fn store_response(Response { seq, result }: Response<AnyAnswer>) -> R
 pub(crate) struct SimTransport {
     env: Env,
     nodes: u16,
+    service: ServiceKind,
     records: SharedRecords,
 }
 
 impl SimTransport {
     pub(crate) fn new(env: &Env, spec: &RunSpec, records: &SharedRecords) -> Rc<Self> {
-        Rc::new(Self { env: Rc::clone(env), nodes: spec.world.nodes, records: Rc::clone(records) })
+        Rc::new(Self {
+            env: Rc::clone(env),
+            nodes: spec.world.nodes,
+            service: spec.system.service,
+            records: Rc::clone(records),
+        })
     }
 }
 
@@ -68,7 +80,7 @@ impl<Q: ServiceRequest> Transport<Q> for SimTransport {
 
     fn send(&self, server: NodeId, group: GroupId, Request { client, seq, op }: Request<Q>) {
         self.records.borrow_mut().counts.requests += 1;
-        self.env.send(server, group, Request { client, seq, op: op.into_any() });
+        self.env.send(server, group, Request { client, seq, op: op.into_any(self.service) });
     }
 
     fn set_timer(&self, timer: TimerId, within: RangeInclusive<Duration>) {

@@ -30,7 +30,6 @@ const DISRUPTIONS: &[(Kind, Option<Event>)] = &[
     (Kind::Crash, Some(Event::HardStateWritePending)),
     (Kind::Crash, Some(Event::LeaderElected)),
     (Kind::Crash, Some(Event::LeaderAboutToCommit)),
-    (Kind::Crash, Some(Event::EngineFlushPending)),
     (Kind::Partition, None),
     (Kind::Partition, None),
     (Kind::Partition, Some(Event::LeaderElected)),
@@ -38,6 +37,7 @@ const DISRUPTIONS: &[(Kind, Option<Event>)] = &[
     (Kind::Campaign, None),
     (Kind::Campaign, None),
     (Kind::Reorder, None),
+    (Kind::Redeliver, Some(Event::HardStateWritePending)),
     (Kind::Clog, None),
     (Kind::SlowDisk, None),
     (Kind::Transfer, None),
@@ -140,6 +140,20 @@ impl FaultBurstPlanner<'_> {
         };
         let faults = planned.into_iter().filter(|(kind, ..)| self.allows(*kind)).map(strike).collect();
         thinned(faults, self.heal(past, rng), self.swarm.at_once.draw(rng))
+    }
+
+    /// Draws brief restarts of nodes whose engines flush. A timed fault rarely falls between two steps of a flush.
+    pub(super) fn interrupted_flushes(&self, rng: &mut ChaCha8Rng) -> Vec<PlannedFault> {
+        let lasts = Draw::Range { min: self.shortest(true), max: self.shortest(false) };
+        let strike = |kind| {
+            let action =
+                Action { aim: Targets::Nodes(vec![Target::Subject]), ..usual(kind, &lasts, true, rng) };
+            // Recovery also flushes, so a node that went down at most flushes would never recover.
+            let (condition, probability) =
+                (Predicate::Event(Event::EngineFlushPending), f64::between(0.01, 0.15, rng));
+            fault(Trigger::When { condition, probability, at_most: STRIKES_MAX }, action)
+        };
+        [Kind::Crash, Kind::Kill].into_iter().filter(|kind| self.allows(*kind)).map(strike).collect()
     }
 
     fn focus(&self, rng: &mut ChaCha8Rng) -> NodeId {
@@ -251,13 +265,6 @@ impl FaultBurstPlanner<'_> {
 
 fn fault(trigger: Trigger, action: Action) -> PlannedFault {
     PlannedFault { id: 0, name: format!("{PREFIX}{}", action.kind), trigger, action }
-}
-
-/// Whether a fault takes a node down as its engine flushes. That needs many writes.
-pub(super) fn interrupts_flush(fault: &PlannedFault) -> bool {
-    let flush = Predicate::Event(Event::EngineFlushPending);
-    fault.action.kind.info().length == Length::Restart
-        && matches!(&fault.trigger, Trigger::When { condition, .. } if *condition == flush)
 }
 
 /// Retargets a single-node fault at `node`.

@@ -5,11 +5,13 @@
 //! ```
 //!
 //! This follows Go-Explore (Ecoffet and others, *First return, then explore*, 2021). A run cannot be copied, so a trial
-//! returns to a state by repeating the run that led there. Most trials are therefore short, and have few operations.
+//! returns to a state by repeating the run that led there. Many trials are therefore short, and have few operations.
+//! `budget.rs` decides how many.
 //!
 //! A hunt goes in rounds. A trial depends only on the hunt's seed, its own number and the trials of earlier rounds.
 //! Cost is counted in events, never in time. So any number of threads or machines comes to the same result.
 
+mod budget;
 mod burst;
 mod corpus;
 
@@ -22,11 +24,12 @@ use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use run::coverage::{Coverage, Interest, Visit};
 use run::limit::{Ask, Unfinished};
-use run::{RunContext, RunSpec};
+use run::{RunContext, RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 use sim::rng::{Keys, Purpose};
 
+use self::budget::{TrialBudget, TrialLength};
 use self::burst::{FaultBurstPlanner, spread};
 use self::corpus::{ParentRun, StateCorpus};
 use crate::plan::{Branch, Draw, nano};
@@ -34,6 +37,7 @@ use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_spec_within;
 use crate::report::Verdict;
 use crate::scenario::{Scenario, ScenarioError};
+use crate::usual::{self, Shift, UsualTally};
 
 /// Rounds start small, so that the search learns early. They grow, so that many workers have work.
 const ROUND: Range<u64> = 16..8192;
@@ -41,16 +45,17 @@ const ROUND: Range<u64> = 16..8192;
 const OPERATIONS: [f64; 10] = [6.0, 6.0, 8.0, 8.0, 12.0, 12.0, 20.0, 20.0, 50.0, 200.0];
 /// How long a healed cluster runs at least. Damage often shows only when nodes meet again.
 const HEALING: Duration = Duration::from_millis(100);
-/// One event in so many goes to whole runs. Only they check a scenario's expectations.
-const WHOLE_RUNS: u64 = 20;
 /// The share of branches that start afresh, with new tactics in a new world.
 const AFRESH: f64 = 0.15;
+const AFRESH_IF_LONG: f64 = 0.6;
 /// The share of the others that take their tactics to a new world.
 const ELSEWHERE: f64 = 0.15;
-/// The share of branches that have one long partition in place of a burst.
+/// The share of short branches that have one long partition in place of a burst.
 const SIEGES: f64 = 0.05;
-/// The share of the other branches in which a node restarts on a troubled disk, in place of a burst.
-const RELAPSES: f64 = 0.05;
+/// The share of long branches in which a node restarts on a troubled disk, in place of a burst.
+const RELAPSES: f64 = 0.3;
+/// The share of the other long branches in which nodes also go down as their engines flush.
+const INTERRUPTED_FLUSHES: f64 = 0.5;
 
 /// The state of a search in one scenario.
 pub struct Hunt<'a> {
@@ -60,8 +65,10 @@ pub struct Hunt<'a> {
     corpus: StateCorpus,
     trials: u64,
     events: u64,
-    /// The events of trials without a branch.
-    plain_events: u64,
+    budget: TrialBudget,
+    /// The length of each trial of the current round.
+    lengths: Vec<TrialLength>,
+    usual: UsualTally,
     digest: Digest,
 }
 
@@ -75,33 +82,29 @@ pub struct Trial {
     /// Whether this run, or an earlier one of its process, reached the planted bug.
     pub met_bug: bool,
     events: u64,
-    origin: TrialOrigin,
+    length: TrialLength,
+    /// The known state at which it branched.
+    origin: Option<u64>,
+    /// Which usual claims hold, if it is a whole run that passed.
+    usual: Vec<bool>,
     /// The rare states that it reached.
     rare: Vec<u64>,
     /// The states that it reached first or more cheaply, and how.
     gains: Option<(ParentRun, Vec<Visit>)>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-enum TrialOrigin {
-    /// A whole run, as in a sweep.
-    Plain,
-    /// A branch at the start of a new seed.
-    Root,
-    /// A branch at a known state.
-    State(u64),
-}
-
 impl<'a> Hunt<'a> {
     /// Begins a hunt.
     pub fn new(scenario: &'a Scenario, bug: Option<Bug>, seed: Seed) -> Self {
-        let (keys, corpus) = (Keys::new(seed), StateCorpus::default());
-        Self { scenario, bug, keys, corpus, trials: 0, events: 0, plain_events: 0, digest: Digest(0) }
+        let (corpus, mut budget, usual) =
+            (StateCorpus::default(), TrialBudget::default(), UsualTally::default());
+        let (keys, lengths) = (Keys::new(seed), budget.next_round(ROUND.start));
+        Self { scenario, bug, keys, corpus, trials: 0, events: 0, budget, lengths, usual, digest: Digest(0) }
     }
 
     /// The numbers of the current round's trials.
     pub fn round(&self) -> Range<u64> {
-        self.trials..self.trials + (self.trials / 8).clamp(ROUND.start, ROUND.end)
+        self.trials..self.trials + self.lengths.len() as u64
     }
 
     /// The run of a trial of the current round.
@@ -118,9 +121,18 @@ impl<'a> Hunt<'a> {
     /// As [`Hunt::spec`].
     pub fn run(&self, number: u64, exceeded: &mut Ask<'_>) -> Result<Trial, ScenarioError> {
         let (spec, origin, tactics) = self.draw(number)?;
-        let (verdict, rare) = (Verdict::Ok, Vec::new());
-        let mut trial =
-            Trial { verdict, digest: Digest(0), met_bug: false, events: 0, origin, rare, gains: None };
+        let (verdict, length, (rare, usual)) = (Verdict::Ok, self.length_of(number), Default::default());
+        let mut trial = Trial {
+            verdict,
+            digest: Digest(0),
+            met_bug: false,
+            events: 0,
+            length,
+            origin,
+            usual,
+            rare,
+            gains: None,
+        };
         if let Err(unfinished) = self.fill(&mut trial, &spec, tactics, exceeded) {
             (trial.verdict, trial.events) =
                 (Verdict::Inconclusive { what: unfinished.to_string() }, spec.events);
@@ -144,9 +156,12 @@ impl<'a> Hunt<'a> {
         let coverage = Coverage::new(interest);
         let mut context = RunContext::default();
         context.coverage = coverage.clone();
-        let mut report = run_spec_within(spec, context, exceeded)?.report;
+        let RunResult { mut report, measurements, .. } = run_spec_within(spec, context, exceeded)?;
         let mut visits = coverage.take();
         if report.verdict == Verdict::Ok {
+            if trial.length == TrialLength::Whole {
+                trial.usual = usual::judge(self.scenario.usual(), &measurements);
+            }
             trial.rare =
                 visits.iter().map(|visit| visit.state).filter(|state| self.corpus.is_rare(*state)).collect();
             visits.retain(|visit| self.corpus.gains(visit));
@@ -171,15 +186,20 @@ impl<'a> Hunt<'a> {
             self.trials += 1;
             self.events += trial.events;
             self.digest.0 = self.digest.0.wrapping_add(trial.digest.0);
-            match trial.origin {
-                TrialOrigin::Plain => self.plain_events += trial.events,
-                TrialOrigin::Root => {}
-                TrialOrigin::State(state) => self.corpus.tried(state),
-            }
+            self.usual.add(&trial.usual);
+            trial.origin.into_iter().for_each(|state| self.corpus.tried(state));
+            let known = self.corpus.len();
             trial.gains.into_iter().for_each(|(trunk, visits)| self.corpus.add(trunk, &visits));
             self.corpus.count(&trial.rare);
+            self.budget.add(trial.length, trial.events, self.corpus.len() - known);
         }
         self.corpus.weigh();
+        self.lengths = self.budget.next_round((self.trials / 8).clamp(ROUND.start, ROUND.end));
+    }
+
+    /// The scenario's [usual claims](Scenario::usual) that have held in clearly fewer of the whole runs.
+    pub fn shifts(&self) -> impl Iterator<Item = Shift> {
+        self.usual.shifts(self.scenario.usual())
     }
 
     /// The scenario.
@@ -202,14 +222,22 @@ impl<'a> Hunt<'a> {
         self.digest
     }
 
-    fn draw(&self, number: u64) -> Result<(RunSpec, TrialOrigin, Vec<u32>), ScenarioError> {
+    /// A number outside the current round wraps around.
+    fn length_of(&self, number: u64) -> TrialLength {
+        self.lengths[(number.wrapping_sub(self.trials) % self.lengths.len() as u64) as usize]
+    }
+
+    fn draw(&self, number: u64) -> Result<(RunSpec, Option<u64>, Vec<u32>), ScenarioError> {
         let rng = &mut self.keys.stream(Purpose::new("hunt"), number);
         let fresh =
             ParentRun { seed: Seed(rng.random::<u32>().into()), strikes: Vec::new(), tactics: Vec::new() };
-        if number.is_multiple_of(16) && self.plain_events * WHOLE_RUNS <= self.events {
-            return Ok((self.scenario.spec(fresh.seed, self.bug)?, TrialOrigin::Plain, Vec::new()));
+        let length = self.length_of(number);
+        if length == TrialLength::Whole {
+            return Ok((self.scenario.spec(fresh.seed, self.bug)?, None, Vec::new()));
         }
-        let picked = self.corpus.pick(rng).filter(|_| !rng.random_bool(AFRESH));
+        // The corpus favours cheap runs, and so small clusters and few writes. A long branch needs other worlds too.
+        let afresh = if length == TrialLength::Long { AFRESH_IF_LONG } else { AFRESH };
+        let picked = self.corpus.pick(rng).filter(|_| !rng.random_bool(afresh));
         let tactics = burst::tactics(picked.map_or(&[], |(trunk, _)| &trunk.tactics), rng);
         let (trunk, visit) = match picked {
             Some((trunk, visit)) if !rng.random_bool(ELSEWHERE) => (trunk, Some(visit)),
@@ -217,14 +245,14 @@ impl<'a> Hunt<'a> {
             // in `tactics`.
             _ => (&fresh, None),
         };
-        let origin = visit.map_or(TrialOrigin::Root, |visit| TrialOrigin::State(visit.state));
-        Ok((self.branch(trunk, visit, &tactics, rng)?, origin, tactics))
+        let spec = self.branch((trunk, visit), length == TrialLength::Long, &tactics, rng)?;
+        Ok((spec, visit.map(|visit| visit.state), tactics))
     }
 
     fn branch(
         &self,
-        trunk: &ParentRun,
-        visit: Option<&Visit>,
+        (trunk, visit): (&ParentRun, Option<&Visit>),
+        is_long: bool,
         tactics: &[u32],
         rng: &mut ChaCha8Rng,
     ) -> Result<RunSpec, ScenarioError> {
@@ -234,12 +262,13 @@ impl<'a> Hunt<'a> {
         let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));
         let (whole, tail) = (spec.quiet_from.since(Time::ZERO), spec.until.since(spec.quiet_from));
         let swarm = self.scenario.swarm.as_ref();
-        let siege = swarm.filter(|_| rng.random_bool(SIEGES));
-        let is_relapse = swarm.is_some() && siege.is_none() && rng.random_bool(RELAPSES);
+        let siege = swarm.filter(|_| !is_long && rng.random_bool(SIEGES));
+        let is_relapse = swarm.is_some() && is_long && rng.random_bool(RELAPSES);
         // Choose how long to inject faults. A run from a new seed needs a long time to reach a rare state. A run that
         // branches at a rare state is already there, so a short time is enough.
         let length = match (siege, visit) {
             (Some(swarm), _) => swarm.lasts.max(),
+            (None, _) if is_long => spread(whole / 4, whole, rng),
             (None, Some(_)) => spread(whole / 16, whole / 3, rng),
             (None, None) => spread(whole / 8, whole, rng),
         };
@@ -258,10 +287,12 @@ impl<'a> Hunt<'a> {
                 None if is_relapse => burst.relapse(&mut past, rng),
                 None => burst.draw(tactics, &mut past, rng),
             });
+            if is_long && !is_relapse && rng.random_bool(INTERRUPTED_FLUSHES) {
+                future.extend(burst.interrupted_flushes(rng));
+            }
         }
-        // Lower the client request rate to make the run cheaper. Two kinds of fault need writes in flight, and so keep
-        // the full rate: repeated restarts on a faulty disk (`is_relapse`), and crashes during a flush.
-        if !is_relapse && !future.iter().any(burst::interrupts_flush) {
+        // A lower rate of requests makes a short branch cheap.
+        if !is_long {
             let rate: f64 = spec.workloads.iter().map(|workload| workload.rate).sum();
             let operations = OPERATIONS.choose(rng).expect("OPERATIONS is not empty");
             branch.pace =

@@ -4,6 +4,7 @@
 //! number. Paths identify faults by name. Adding a fault or a draw therefore changes no other choice.
 
 pub(crate) mod branch;
+mod checks;
 mod maelstrom;
 pub(crate) mod schedule;
 mod workloads;
@@ -15,8 +16,7 @@ use contract::{Bug, Bugs, Membership, NodeId, Seed, Time};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use run::cost::COSTS;
-use run::spec::PlacementSpec;
+use run::spec::{PlacementSpec, ServiceKind};
 use sim::config::{
     self, Bandwidth, CpuConfig, DiskConfig, LinkRule, Machine, NetConfig, PageCache, WorldConfig,
 };
@@ -24,11 +24,9 @@ use sim::rng::{Keys, Purpose};
 
 use schedule::{FaultPlanner, Visibility};
 
-use crate::measure::Expectation;
-use crate::plan::{Checks, Core, Kind, Limits, Liveness, Sometimes, Target, TransactionPlan};
+use crate::plan::{Checks, Kind, Limits, Target, TransactionPlan};
 use crate::plan::{Draw, Drawable};
-use crate::programs::SetupSummary;
-use crate::registry::{self, STABILITY};
+use crate::registry;
 use crate::scenario::latency::Latency;
 use crate::scenario::scalar::{Proportion, RandomizableField};
 use crate::scenario::sections::Cluster;
@@ -60,23 +58,6 @@ pub(super) fn hash(text: &str) -> u64 {
     text.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, step)
 }
 
-/// Gives a property that must hold eventually its time without faults. Demands no answers of a system without clients.
-fn adapted_liveness(
-    given: Option<Liveness>,
-    system: &SystemSpec,
-    setup: Option<&SetupSummary>,
-    until: Time,
-) -> Option<Liveness> {
-    let waits = setup.is_some_and(|it| it.waits_for_healing)
-        || system.commands.as_ref().is_some_and(|it| it.output.converges);
-    let second_half = Liveness { after_heal: until.since(Time::ZERO) / 2, operations: 0, core: Core::All };
-    let liveness = given.or(waits.then_some(second_half))?;
-    Some(Liveness {
-        operations: if setup.is_none_or(|it| it.has_clients) { liveness.operations } else { 0 },
-        ..liveness
-    })
-}
-
 impl Scenario {
     /// The run of one seed, with a bug planted if one is named. The same scenario, seed and bug always give the same
     /// spec.
@@ -94,26 +75,21 @@ impl Scenario {
         let mut system = SystemSpec::new(cluster.protocol.text, options);
         system.later_versions.clone_from(&self.later_versions);
         system.commands = self.commands().cloned().map(Box::new);
+        if cluster
+            .service
+            .as_ref()
+            .is_some_and(|it| choices.make("cluster.service", &it.value).text == "multi")
+        {
+            system.service = ServiceKind::Multi;
+        }
         registry::check_system(&system, Some(voters))
             .map_err(|message| self.error_at(&cluster.options.0.span, &message))?;
         self.vary(&mut system, voters, choices);
         let until = Time::ZERO + choices.make("budget.time", &file.budget.time.value);
-        let liveness = file.check.liveness.as_ref().map(|liveness| Liveness {
-            after_heal: choices.make("check.liveness.after-heal", &liveness.value.after_heal.value),
-            operations: choices.make("check.liveness.operations", &liveness.value.operations),
-            core: if liveness.value.core.text == "majority" { Core::Majority } else { Core::All },
-        });
         let setup = registry::summary(&system);
-        let liveness = adapted_liveness(liveness, &system, setup.as_ref(), until);
+        let liveness = checks::adapted_liveness(self.liveness(choices), &system, setup.as_ref(), until);
         let tail = liveness.map_or(Duration::ZERO, |liveness| liveness.after_heal);
         let quiet_from = Time::ZERO + until.since(Time::ZERO + tail);
-        let mut monitors: Vec<String> = match &file.check.monitors {
-            Some(names) => names.iter().map(|name| name.text.to_owned()).collect(),
-            None => {
-                registry::MONITORS.iter().map(|it| it.name.to_owned()).filter(|it| it != STABILITY).collect()
-            }
-        };
-        monitors.extend(file.check.stability.then(|| STABILITY.to_owned()));
         let (net, clients) = (self.net(choices), choices.make("cluster.clients", &cluster.clients.value));
         let between = config::net_profile(file.net.between_zones.text)
             .expect("the profile name was validated during parsing");
@@ -144,7 +120,7 @@ impl Scenario {
         let checks = Checks {
             history: file.check.history.map_or(promised, |given| given.text).to_owned(),
             steps: choices.make("check.steps", &file.check.steps),
-            monitors,
+            monitors: self.monitors(),
             liveness,
             sometimes: self.sometimes(),
             stop_at_first: file.check.stop_at_first,
@@ -164,6 +140,11 @@ impl Scenario {
         spec.settings.linux = cluster.kernel.as_ref().map_or(expects_linux, |it| it.value.text == "linux");
         spec.settings.page_cache = self.page_cache(choices);
         spec.settings.extent_bytes = self.extent_bytes(choices);
+        spec.settings.per_entry =
+            Some(choices.make("cpu.per-entry", &file.cpu.per_entry)).filter(|it| !it.is_zero());
+        spec.settings.old_datagrams = self.lists_fault(Kind::Redeliver)
+            || self.swarm.as_ref().is_some_and(|swarm| swarm.kinds.contains(&Kind::Redeliver));
+        spec.recovery = self.recovery(choices);
         spec.key_accesses = self.key_accesses(choices);
         spec.warm_up = file.budget.warm_up.as_ref().map(|given| choices.make("budget.warm-up", &given.value));
         spec.staleness =
@@ -190,7 +171,14 @@ impl Scenario {
         let visibility = Visibility::of(&spec.system);
         let faults = FaultPlanner { choices, nodes, zones: &spec.zones, quiet_from, versions, visibility };
         spec.schedule = faults.plan(&self.faults, self.swarm.as_ref()).into_iter().map(Into::into).collect();
+        // Listing files costs flushes, so a swarm does it only in the seeds that may lose one.
+        spec.engine.lists_files = self.lists_fault(Kind::LostFile)
+            || spec.faults().any(|fault| fault.action.kind == Kind::LostFile);
         Ok(spec)
+    }
+
+    fn lists_fault(&self, kind: Kind) -> bool {
+        self.faults.iter().any(|fault| fault.action.kind == kind)
     }
 
     /// Draws a share of the options that the scenario leaves open. A value that conflicts with others is skipped.
@@ -224,21 +212,25 @@ impl Scenario {
             ("engine.level", &given.level),
             ("engine.cache", &given.cache),
             ("engine.journal", &given.journal),
+            ("engine.chunk", &given.chunk),
         ];
         let memtable = choices.make("engine.memtable", &given.memtable.value).0;
         let memtable =
             usize::try_from(memtable).expect("the size of a memtable is limited, so it fits in usize");
         let mut engine =
             EngineSpec::new(choices.make("cluster.engine", &self.file.cluster.engine).text, memtable);
-        [engine.page_bytes, engine.level_bytes, engine.cache_bytes, engine.journal_bytes] =
-            sizes.map(|(path, size)| Some(choices.make(path, &size.as_ref()?.value).0 as usize));
+        [
+            engine.page_bytes,
+            engine.level_bytes,
+            engine.cache_bytes,
+            engine.journal_bytes,
+            engine.chunk_bytes,
+        ] = sizes.map(|(path, size)| Some(choices.make(path, &size.as_ref()?.value).0 as usize));
         engine.flush_every =
             given.flush_every.as_ref().map(|it| choices.make("engine.flush-every", &it.value) as usize);
-        engine.compresses = given.compression.text == "lz4";
+        engine.compresses = choices.make("engine.compression", &given.compression).text == "lz4";
         engine.filter_bits =
             given.filter_bits.as_ref().map(|it| choices.make("engine.filter-bits", &it.value) as usize);
-        engine.lists_files = self.faults.iter().any(|fault| fault.action.kind == Kind::LostFile)
-            || self.swarm.as_ref().is_some_and(|swarm| swarm.kinds.contains(&Kind::LostFile));
         engine
     }
 
@@ -357,38 +349,6 @@ impl Scenario {
             other => unreachable!("validation allows only nodes in a zone, but found {other}"),
         };
         zones.map(|zone| zone.value.iter().map(|at| node(&at.value)).collect()).collect()
-    }
-
-    /// The situations that a sweep must reach.
-    pub fn sometimes(&self) -> Vec<Sometimes> {
-        let given = self.file.check.sometimes.iter().map(|at| &at.value);
-        given.map(|some| Sometimes { situation: some.situation.to_owned(), share: some.share.0 }).collect()
-    }
-
-    fn expectations(&self, choices: RandomStreams, end: Time) -> Vec<Expectation> {
-        let expected = self.file.expectations.iter().map(|at| &at.value).map(|expected| {
-            let name = &expected.name.value;
-            let at = |field, draw| Time::ZERO + choices.make(&format!("expect.{name}.{field}"), draw);
-            Expectation {
-                name: name.clone(),
-                that: expected.that.clone(),
-                from: at("from", &expected.from).min(end),
-                until: expected.until.as_ref().map_or(end, |until| at("until", until).min(end)),
-            }
-        });
-        expected.chain(self.budgets(choices, end)).collect()
-    }
-
-    /// The cost budgets. They were measured for the unchanged scenario, so overrides disable them unless one sets a
-    /// budget.
-    fn budgets(&self, choices: RandomStreams, end: Time) -> impl Iterator<Item = Expectation> {
-        let set = &self.source().set;
-        let hold = set.is_empty() || set.iter().any(|set| set.starts_with("check.cost"));
-        let given = &self.file.check.cost;
-        let budgets = COSTS.into_iter().zip([&given.messages, &given.bytes, &given.flushes]);
-        budgets.filter(move |_| hold).filter_map(move |(cost, most)| {
-            Some(cost.at_most(choices.make(&format!("check.cost.{}", cost.name), most.as_ref()?), end))
-        })
     }
 
     fn page_cache(&self, choices: RandomStreams) -> Option<PageCache> {

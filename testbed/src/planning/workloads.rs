@@ -1,5 +1,7 @@
 //! Draws the workloads of a run.
 
+use std::num::NonZeroU32;
+
 use contract::kv::Op;
 
 use super::RandomStreams;
@@ -41,6 +43,8 @@ fn key_access(name: &str, given: &Workload, choices: RandomStreams) -> KeyAccess
         given.scan_length.as_ref().map(|given| choices.make(&path("scan-length"), &given.value));
     access.scan_length = scan_length.or(access.scan_length);
     access.preload = given.preload.as_ref().map(|given| choices.make(&path("preload"), &given.value));
+    access.tide =
+        given.tide.as_ref().and_then(|given| NonZeroU32::new(choices.make(&path("tide"), &given.value)));
     access
 }
 

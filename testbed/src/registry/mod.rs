@@ -14,8 +14,8 @@ use run::programs::{self, SetupSummary, Testbed};
 use run::spec::{CommandSpec, SystemSpec};
 use run::{RunContext, RunResult, RunSpec};
 
-pub(crate) use self::names::STABILITY;
 pub use self::names::{HISTORY_CHECKS, MONITORS, WORKLOADS};
+pub(crate) use self::names::{STABILITY, is_default_monitor};
 #[cfg(feature = "built-in")]
 pub use self::protocols::{ENGINES, PROTOCOLS, protocol};
 pub use crate::compat::{by_name, run_plan as run, run_within};

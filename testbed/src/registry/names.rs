@@ -1,6 +1,7 @@
 //! The names of workloads, history checks and monitors, each with a line about it.
 
 use run::Named;
+use run::audit::AuditCheck;
 
 /// The client workloads.
 pub const WORKLOADS: &[Named] = &[
@@ -53,6 +54,11 @@ pub const HISTORY_CHECKS: &[Named] = &[
 /// The monitor that runs only on request, because not every protocol guarantees its invariant.
 pub(crate) const STABILITY: &str = "stability";
 
+/// Whether a monitor runs unless a scenario lists its own. The audit assumes more than every protocol guarantees.
+pub(crate) fn is_default_monitor(name: &str) -> bool {
+    name != STABILITY && AuditCheck::ALL.iter().all(|check| check.name() != name)
+}
+
 /// The invariants that are monitored during a run.
 pub const MONITORS: &[Named] = &[
     Named { name: "one-leader-per-term", about: "no two nodes lead the same term" },
@@ -73,4 +79,21 @@ pub const MONITORS: &[Named] = &[
     },
     Named { name: "states-equal", about: "replicas have the same state at the same applied index" },
     Named { name: STABILITY, about: "a leader with a quorum stays; a node without one starts no terms" },
+    Named {
+        name: AuditCheck::AcknowledgedDurable.name(),
+        about: "an acknowledged entry or vote is durable, and survives a restart",
+    },
+    Named { name: AuditCheck::CommittedOnQuorum.name(), about: "a committed entry is durable on a majority" },
+    Named {
+        name: AuditCheck::MembershipOfLog.name(),
+        about: "the voters in force are those of the node's log",
+    },
+    Named {
+        name: AuditCheck::LeasesDisjoint.name(),
+        about: "no node holds a lease once a later leader exists",
+    },
+    Named {
+        name: AuditCheck::ReadsConfirmed.name(),
+        about: "a lease covers each read, or a majority has confirmed it since it arrived",
+    },
 ];

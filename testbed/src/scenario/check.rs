@@ -54,10 +54,11 @@ pub(super) fn check(
         problems.add::<()>(file.name.span.clone(), "a scenario needs a name");
     }
     check_staleness(file, problems);
+    check_service(file, problems);
     at_least(&file.cluster.nodes, 1, "a cluster has at least one node", problems);
     at_least(&file.cluster.clients, 1, "a run needs at least one client", problems);
     at_least(&file.engine.memtable, ByteSize(1024), "a memtable holds at least 1KiB", problems);
-    for size in [&file.engine.level, &file.engine.cache].into_iter().flatten() {
+    for size in [&file.engine.level, &file.engine.cache, &file.engine.chunk].into_iter().flatten() {
         let least = EngineSpec::SMALLEST;
         at_least(size, ByteSize(least as u64), &format!("this size is at least {least}B"), problems);
     }
@@ -166,6 +167,16 @@ pub(super) fn check(
     (fault::check(&file.faults, bounds, problems), swarm)
 }
 
+fn check_service(file: &File, problems: &mut ProblemList) {
+    let replicates = registry::find(file.cluster.protocol.text).is_some_and(|known| known.replicates);
+    if let Some(service) =
+        file.cluster.service.as_ref().filter(|_| !replicates || file.transactions.is_some())
+    {
+        let message = "only a protocol with a log and without transactions has a key-value service";
+        problems.add_with_help::<()>(service.span.clone(), message, "leave it out");
+    }
+}
+
 fn check_page_cache(disk: &Disk, problems: &mut ProblemList) {
     if let Some(extent) = &disk.extent {
         at_least(extent, ByteSize(4 << 10), "an extent holds at least 4KiB", problems);
@@ -200,18 +211,22 @@ fn check_phases(file: &File, problems: &mut ProblemList) {
 
 /// Checks the keys that apply only to the workload `kv`.
 fn check_key_access(workload: &Workload, serves: &[&str], problems: &mut ProblemList) {
-    let Workload { kind, distribution, inserts, scan_length, preload, .. } = workload;
+    let Workload { kind, distribution, inserts, scan_length, preload, tide, .. } = workload;
     let given = [
         distribution.as_ref().map(|it| &it.span),
         inserts.as_ref().map(|it| &it.span),
         scan_length.as_ref().map(|it| &it.span),
         preload.as_ref().map(|it| &it.span),
+        tide.as_ref().map(|it| &it.span),
     ];
     for span in given.into_iter().flatten().filter(|_| kind.value.text != "kv") {
         let message = format!("the workload `{}` chooses its keys itself", kind.value.text);
         problems.add_with_help::<()>(span.clone(), message, "leave this out, or use the workload `kv`");
     }
     scan_length.iter().for_each(|length| at_least(length, 1, "a scan covers at least one key", problems));
+    if let Some(tide) = tide.as_ref().filter(|_| !serves.contains(&"put") || !serves.contains(&"delete")) {
+        problems.add_with_help::<()>(tide.span.clone(), "a tide needs `put` and `delete`", "leave it out");
+    }
     if let Some(preload) = preload.as_ref().filter(|_| !serves.contains(&"put")) {
         problems.add_with_help::<()>(
             preload.span.clone(),
@@ -249,7 +264,7 @@ fn check_load(file: &File, problems: &mut ProblemList) {
             .iter()
             .filter(|info| info.kind.is_in_default_swarm() && !info.kind.is_of_programs())
             .count();
-        let kinds = swarm.value.kinds.as_ref().map_or(of_protocols, Vec::len);
+        let kinds = swarm.value.kinds.as_ref().map_or(of_protocols, Vec::len) + swarm.value.more_kinds.len();
         time.as_secs_f64() / swarm.value.every.value.min().as_secs_f64().max(1e-3) * kinds as f64
     });
     let load = RunSize {

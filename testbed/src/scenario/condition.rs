@@ -5,13 +5,14 @@ use std::borrow::Cow;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use toml::de::DeValue;
 
-use super::decode::{Decode, TableFields, TomlValue, mismatch};
-use super::diagnostic::{ProblemList, suggest};
+use super::decode::{Decode, TableFields, TextTable, TomlValue, mismatch};
+use super::diagnostic::{ProblemList, Span, suggest};
 use super::names::{Situations, ValidatedName};
 use super::scalar::Proportion;
 use crate::measure::{self, Claim};
 use crate::plan::{Event, NoPredicate, Predicate};
 use crate::report::lasting;
+use crate::usual::UsualClaim;
 
 impl Decode for Predicate {
     fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
@@ -54,14 +55,32 @@ impl Decode for Claim {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, "a claim such as \"answered == 0\"", problems);
         };
-        let noted = |error: NoPredicate| {
-            let help = match &error.word {
-                Some(word) => suggest(word, measure::described().map(|(name, _)| name)),
-                None => "for example `answered == 0`, or `peer-messages / answered <= 12`".to_owned(),
-            };
-            problems.add_with_help::<()>(node.span(), error.what, help);
+        parse_claim(text, node.span(), problems)
+    }
+}
+
+fn parse_claim(text: &str, span: Span, problems: &mut ProblemList) -> Option<Claim> {
+    let noted = |error: NoPredicate| {
+        let help = match &error.word {
+            Some(word) => suggest(word, measure::described().map(|(name, _)| name)),
+            None => "for example `answered == 0`, or `peer-messages / answered <= 12`".to_owned(),
         };
-        text.parse().map_err(noted).ok()
+        problems.add_with_help::<()>(span, error.what, help);
+    };
+    text.parse().map_err(noted).ok()
+}
+
+/// The table `check.usual`.
+#[derive(Clone, Debug)]
+pub(crate) struct UsualClaims(pub(crate) Vec<UsualClaim>);
+
+impl Decode for UsualClaims {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
+        let TextTable(shares) = TextTable::<Proportion>::decode(node, problems)?;
+        let claims = Vec::from_iter(shares.into_iter().map(|(that, share)| {
+            Some(UsualClaim::new(parse_claim(&that.value, that.span, problems)?, share.0))
+        }));
+        claims.into_iter().collect::<Option<_>>().map(Self)
     }
 }
 

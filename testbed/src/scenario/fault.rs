@@ -334,21 +334,32 @@ pub(super) fn check_swarm(
     problems: &mut ProblemList,
 ) -> Option<SwarmSpec> {
     let WithSpan { value: swarm, .. } = swarm;
-    swarm.kinds.iter().flatten().for_each(|name| check_program(name, bounds, problems));
+    swarm
+        .kinds
+        .iter()
+        .flatten()
+        .chain(&swarm.more_kinds)
+        .for_each(|name| check_program(name, bounds, problems));
     if swarm.every.value.min() < Duration::from_millis(1) {
         return problems.add(swarm.every.span.clone(), "an interval is at least 1ms");
     }
     if swarm.at_once.value.min() == 0 {
         return problems.add(swarm.at_once.span.clone(), "`at-once` must be at least 1");
     }
+    let mut kinds: Vec<Kind> = match &swarm.kinds {
+        Some(kinds) => kinds.iter().map(|name| kind(&name.value)).collect(),
+        None => {
+            let all = KINDS.iter().map(|info| info.kind).filter(|kind| kind.is_in_default_swarm());
+            all.filter(|kind| bounds.programs || !kind.is_of_programs()).collect()
+        }
+    };
+    for more in swarm.more_kinds.iter().map(|name| kind(&name.value)) {
+        if !kinds.contains(&more) {
+            kinds.push(more);
+        }
+    }
     Some(SwarmSpec {
-        kinds: match &swarm.kinds {
-            Some(kinds) => kinds.iter().map(|name| kind(&name.value)).collect(),
-            None => {
-                let all = KINDS.iter().map(|info| info.kind).filter(|kind| kind.is_in_default_swarm());
-                all.filter(|kind| bounds.programs || !kind.is_of_programs()).collect()
-            }
-        },
+        kinds,
         on: swarm.on.value.0.clone(),
         every: swarm.every.value.0.clone(),
         lasts: swarm.lasts.value.0.clone(),

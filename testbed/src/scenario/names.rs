@@ -72,17 +72,35 @@ impl<N: NameSet> JsonSchema for ValidatedName<N> {
     }
 }
 
-impl Drawable for ValidatedName<Engines> {
+/// A set from which a seed can draw.
+pub(crate) trait DrawnNames: NameSet + PartialOrd {
+    /// Its name in the schema.
+    const TITLE: &'static str;
+}
+
+impl DrawnNames for Engines {
+    const TITLE: &'static str = "Engine";
+}
+
+impl DrawnNames for Compressions {
+    const TITLE: &'static str = "Compression";
+}
+
+impl DrawnNames for Services {
+    const TITLE: &'static str = "Service";
+}
+
+impl<N: DrawnNames> Drawable for ValidatedName<N> {
     fn between(min: Self, max: Self, rng: &mut impl rand::Rng) -> Self {
         if rng.random_bool(0.5) { min } else { max }
     }
 }
 
-impl ScalarValue for ValidatedName<Engines> {
-    const NAME: &'static str = "Engine";
+impl<N: DrawnNames> ScalarValue for ValidatedName<N> {
+    const NAME: &'static str = N::TITLE;
 
     fn schema() -> Schema {
-        json_schema!({"type": "string", "enum": Engines::known()})
+        json_schema!({"type": "string", "enum": N::known()})
     }
 }
 
@@ -208,6 +226,8 @@ sets! {
     Encodings, "encoding", vec!["text", "base64"];
     /// The behaviours of sockets and writes.
     Kernels, "kernel", vec!["simple", "linux"];
+    /// The key-value services.
+    Services, "service", vec!["kv", "multi"];
     /// The ways to store blocks.
     Compressions, "compression", vec!["none", "lz4"];
     /// The distributions of keys.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::commands::{Client, NodeOverrides, Output};
-use super::condition::{ClaimSchema, ConditionSchema, CoverageGoal};
+use super::condition::{ClaimSchema, ConditionSchema, CoverageGoal, UsualClaims};
 use super::decode::{OneOrMany, TextTable, WithSpan, section};
 use super::latency::Latency;
 use super::maelstrom::Maelstrom;
@@ -11,7 +11,7 @@ use super::mix::MixChoice;
 use super::names::{
     Compressions, Cores, DEFAULT_ENGINE, DiskProfiles, Engines, Faults, HistoryChecks, Kernels,
     KeyDistributions, LimitNames, Metrics, Monitors, NetProfiles, Persistences, ProgramListSchema,
-    ProtocolNames, RegionPresets, Submissions, ValidatedName, Workloads,
+    ProtocolNames, RegionPresets, Services, Submissions, ValidatedName, Workloads,
 };
 use super::options::ProtocolOptions;
 use super::parameters::FaultParameters;
@@ -134,6 +134,8 @@ section! {
         "engine" engine: RandomizableField<ValidatedName<Engines>> = DEFAULT_ENGINE,
         /// Options for the protocol. With a command, each is a placeholder.
         "options" options: ProtocolOptions = "{}",
+        /// The key-value service: `kv`, or `multi` as on real servers. The default is `kv`.
+        "service" service: Option<WithSpan<RandomizableField<ValidatedName<Services>>>>,
         /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` for commands and on tokio.
         "kernel" kernel: Option<WithSpan<ValidatedName<Kernels>>>,
         /// A Linux program to run instead of a protocol. No shell reads it. A list gives its versions.
@@ -171,8 +173,10 @@ section! {
         "flush-every" flush_every: Option<WithSpan<RandomizableField<u32>>>,
         /// Size of a segment of the server's journal, from 1KiB to 64MiB. The default is 256KiB.
         "journal" journal: Option<WithSpan<RandomizableField<ByteSize>>>,
+        /// Size of a snapshot's chunk, at least 256B. From 16 chunks or 1MiB on, a snapshot is streamed. The default is 64KiB.
+        "chunk" chunk: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// How an LSM tree stores its blocks. Either `none` or `lz4`. Values are padded with dots, which compress well.
-        "compression" compression: ValidatedName<Compressions> = "none",
+        "compression" compression: RandomizableField<ValidatedName<Compressions>> = "none",
         /// Bits per key in an LSM tree's Bloom filters, at most 43. With 0 it has none. The default is 10.
         "filter-bits" filter_bits: Option<WithSpan<RandomizableField<u32>>>,
     }
@@ -304,6 +308,8 @@ section! {
         "per-message" per_message: RandomizableField<Duration> = "0s",
         /// CPU time per KiB sent or received.
         "per-kib" per_kib: RandomizableField<Duration> = "0s",
+        /// Time to apply a log entry or serve a read. The server handles messages meanwhile, so applying can lag.
+        "per-entry" per_entry: RandomizableField<Duration> = "0s",
     }
 
     /// A shared machine. Each cost is at most 1s.
@@ -349,6 +355,8 @@ section! {
         "scan-length" scan_length: Option<WithSpan<RandomizableField<u32>>>,
         /// Length of a first phase, in which the clients only write every key once. Off by default.
         "preload" preload: Option<WithSpan<RandomizableField<Duration>>>,
+        /// Number of operations in which the data only grows. In as many more, all writes are deletes. With 0 it is off.
+        "tide" tide: Option<WithSpan<RandomizableField<u32>>>,
         /// Time until a client abandons an operation.
         "timeout" timeout: WithSpan<RandomizableField<Duration>> = "2s",
         /// Time until a client tries the next server. A range is drawn again for each attempt.
@@ -415,8 +423,10 @@ section! {
 
     /// Randomly generated faults. Each seed turns each kind on or off, and draws every magnitude.
     Swarm {
-        /// Fault kinds to draw from. By default all but `rollback` and `lost-file`.
+        /// Fault kinds to draw from. By default all but `rollback`, `lost-file` and `redeliver`.
         "kinds" kinds: Option<Vec<WithSpan<ValidatedName<Faults>>>>,
+        /// Further kinds, beside those of `kinds`.
+        "more-kinds" more_kinds: Vec<WithSpan<ValidatedName<Faults>>> = "[]",
         /// Share of kinds enabled per seed.
         "on" on: WithSpan<RandomizableField<Proportion>> = "0.5",
         /// Interval between faults of one kind.
@@ -439,7 +449,7 @@ section! {
         "staleness" staleness: Option<WithSpan<RandomizableField<Duration>>>,
         /// Step limit for the history checker.
         "steps" steps: RandomizableField<u64> = "20_000_000",
-        /// Invariants to monitor during the run. By default all but `stability`.
+        /// Invariants to monitor during the run. By default all but `stability` and those of the audit.
         "monitors" monitors: Option<Vec<ValidatedName<Monitors>>>,
         /// Progress required after faults end. Off by default.
         "liveness" liveness: Option<WithSpan<Liveness>>,
@@ -449,8 +459,13 @@ section! {
         "stop-at-first" stop_at_first: bool = "false",
         /// Whether to add the monitor `stability`.
         "stability" stability: bool = "false",
+        /// Whether to add the monitors of the audit. They assume quorums that are majorities.
+        "audit" audit: bool = "false",
         /// Budgets per operation, from `seedbed budget`. They lapse if `--set` changes the scenario.
         "cost" cost: Cost = "{}",
+        /// Claims, each with the share of runs in which it holds, from `seedbed budget`. They lapse like the budgets.
+        #[schemars(with = "TextTable<f64>")]
+        "usual" usual: UsualClaims = "{}",
     }
 
     /// Budgets per operation.
@@ -471,6 +486,12 @@ section! {
         "operations" operations: RandomizableField<u64> = "100",
         /// The nodes whose faults heal. Either `all`, or a `majority` while the others keep their faults.
         "core" core: ValidatedName<Cores> = "all",
+        /// Time after healing within which each kind of operation must succeed again. Off by default.
+        "within" within: Option<RandomizableField<Duration>>,
+        /// Whether each live member must reach the entries from before the healing.
+        "catch-up" catch_up: bool = "false",
+        /// Maximum size of a node's files at the end. Off by default.
+        "space" space: Option<RandomizableField<ByteSize>>,
     }
 
     /// Time and event limits of a run.

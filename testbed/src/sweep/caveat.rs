@@ -4,6 +4,7 @@ use contract::{Bug, Seed};
 
 use super::{End, ScenarioTotals, Sweep};
 use crate::plan::Sometimes;
+use crate::usual::Shift;
 
 /// What a sweep has shown. A later variant overrides an earlier one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -59,6 +60,8 @@ pub enum Caveat {
     NoOperationAnswered,
     /// Commands made these system calls, which failed with `ENOSYS`.
     UnsupportedCalls(Vec<String>),
+    /// A claim of `check.usual` has held in clearly fewer runs than usual.
+    Shifted(Shift),
     /// Too few runs reached a situation of `check.sometimes`.
     SituationNotReached {
         /// The scenario's demand.
@@ -81,6 +84,7 @@ impl Caveat {
             | Self::NoOperationAnswered
             | Self::SituationNotReached { is_required: true, .. } => Conclusion::Inconclusive,
             Self::ShardConflict(_) | Self::Unstable(_) => Conclusion::NotDeterministic,
+            Self::Shifted(_) => Conclusion::Violation,
             Self::SeedsMissing => Conclusion::Incomplete,
             Self::InvalidScenario => Conclusion::InvalidScenario,
         }
@@ -123,6 +127,7 @@ impl Sweep<'_> {
         caveats.extend(totals.is_unanswered().then_some(Caveat::NoOperationAnswered));
         let calls = Vec::from_iter(totals.unsupported_calls.iter().cloned());
         caveats.extend((!calls.is_empty()).then_some(Caveat::UnsupportedCalls(calls)));
+        caveats.extend(totals.shifts().map(Caveat::Shifted));
         let is_required = self.work.require_sometimes;
         for sometimes in tally.missed(&scenario.sometimes()) {
             caveats.push(Caveat::SituationNotReached { sometimes: sometimes.clone(), is_required });

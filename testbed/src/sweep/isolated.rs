@@ -49,7 +49,7 @@ pub fn serve(limits: fn(Option<Duration>, Option<u64>) -> Box<Ask<'static>>) -> 
     let line = match source {
         Some(source) => serde_json::to_string(&Answer { seedbed_answer: SavedRun::record(source, spec) }),
         None => serde_json::to_string(&Answer {
-            seedbed_answer: RunRecord::once(&spec, &mut limits(timeout, memory)),
+            seedbed_answer: RunRecord::once(&spec, &[], Default::default(), &mut limits(timeout, memory)),
         }),
     };
     writeln!(io::stdout(), "\n{}", line?)

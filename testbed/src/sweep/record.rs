@@ -12,6 +12,7 @@ use crate::registry::run_spec_within;
 use crate::report::{Finding, Report, SITUATIONS, Verdict, lasting};
 use crate::scenario::ScenarioError;
 use crate::twice;
+use crate::usual::{self, UsualClaim};
 use crate::{RunContext, RunResult, RunSpec};
 
 /// The result of one run. `docs/formats.md` describes its JSON.
@@ -54,6 +55,9 @@ pub struct RunRecord {
     /// The system calls of commands that failed with `ENOSYS`.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) unsupported: BTreeSet<String>,
+    /// Which of the scenario's usual claims hold, if the run passed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) usual: Vec<bool>,
     #[serde(skip)]
     finding: Option<Box<Finding>>,
 }
@@ -81,15 +85,16 @@ impl RunRecord {
         limits: impl Fn() -> L,
     ) -> Result<Self, ScenarioError> {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
-        let spec = work.scenarios[task.scenario].spec(seed, work.bug)?;
-        let run = || match work.ask_child(&spec, None) {
+        let scenario = &work.scenarios[task.scenario];
+        let spec = scenario.spec(seed, work.bug)?;
+        let run = |context| match work.ask_child(&spec, None) {
             Some(answer) => answer.unwrap_or_else(Self::unfinished),
-            None => Self::once(&spec, &mut limits()),
+            None => Self::once(&spec, scenario.usual(), context, &mut limits()),
         };
-        let mut record = run();
+        let mut record = run(RunContext::default());
         let is_violation = matches!(record.outcome, Outcome::Violation { .. });
         if record.digest.is_some() && twice::is_due_at(task.seed_index, is_violation) {
-            match run() {
+            match twice::watched(&spec, task.seed_index, run) {
                 second @ Self { digest: None, .. } => record = second,
                 second => record.unstable = !record.agrees_with(&second),
             }
@@ -98,11 +103,22 @@ impl RunRecord {
         Ok(Self { scenario: task.scenario, seed: seed.0, number, ..record })
     }
 
-    pub(super) fn once(spec: &RunSpec, exceeded: &mut Ask<'_>) -> Self {
-        match run_spec_within(spec, RunContext::default(), exceeded).and_then(RunResult::finished) {
-            Ok(RunResult { report, guests, .. }) => {
-                Self { unsupported: guests.unwrap_or_default().unsupported_calls, ..Self::of(&report) }
-            }
+    pub(super) fn once(
+        spec: &RunSpec,
+        claims: &[UsualClaim],
+        context: RunContext,
+        exceeded: &mut Ask<'_>,
+    ) -> Self {
+        match run_spec_within(spec, context, exceeded).and_then(RunResult::finished) {
+            Ok(RunResult { report, guests, measurements, .. }) => Self {
+                unsupported: guests.unwrap_or_default().unsupported_calls,
+                usual: if report.verdict == Verdict::Ok {
+                    usual::judge(claims, &measurements)
+                } else {
+                    Vec::new()
+                },
+                ..Self::of(&report)
+            },
             Err(why) => Self::unfinished(why.to_string()),
         }
     }

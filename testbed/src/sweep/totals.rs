@@ -15,6 +15,7 @@ use crate::scenario::{Scenario, ScenarioError, Seeds};
 use crate::shrink::Workers;
 use crate::spec::RunSpec;
 use crate::twice::Difference;
+use crate::usual::{Shift, UsualTally};
 
 /// The results of a [`Work`] so far.
 #[derive(Debug)]
@@ -56,6 +57,7 @@ pub struct ScenarioTotals<'a> {
     recorded: IndexSet,
     /// The runs that invoked an operation and passed, counted as inconclusive. They are so if no run got an answer.
     busy_passes: Tally,
+    usual: UsualTally,
 }
 
 /// The evidence and the replays of one finding.
@@ -147,6 +149,7 @@ impl<'a> Sweep<'a> {
             work,
             recorded: IndexSet::default(),
             busy_passes: Tally::default(),
+            usual: UsualTally::default(),
         };
         Self {
             work,
@@ -207,6 +210,7 @@ impl<'a> Sweep<'a> {
         assert!(!totals.recorded.contains(index), "duplicate run record for {task:?}");
         totals.recorded.insert(index..index + 1);
         record.add_to(&mut totals.tally);
+        totals.usual.add(&record.usual);
         if record.is_busy_pass() {
             totals.busy_passes.add_inconclusive(1, &[record.seed()]);
         }
@@ -297,6 +301,11 @@ impl ScenarioTotals<'_> {
     /// Whether some run invoked operations and passed, although no run got an answer.
     pub(super) fn is_unanswered(&self) -> bool {
         self.busy_passes.inconclusive > 0 && self.tally.is_silent()
+    }
+
+    /// The scenario's [usual claims](Scenario::usual) that have held in clearly fewer runs.
+    pub fn shifts(&self) -> impl Iterator<Item = Shift> {
+        self.usual.shifts(self.scenario.usual())
     }
 
     /// The scenario's findings, by signature.

@@ -7,10 +7,12 @@ mod bench;
 mod bugs;
 mod catch_up;
 mod cost;
+mod coverage;
 mod dist;
 #[cfg(target_os = "linux")]
 mod fleet;
 mod histories;
+mod kills;
 mod labs;
 mod laws;
 mod manual;
@@ -24,7 +26,6 @@ mod release;
 #[cfg(test)]
 mod repository_tests;
 mod scenarios;
-mod search;
 mod soak;
 mod sql_bench;
 mod sqllogictest;
@@ -105,16 +106,10 @@ enum Chore {
         /// Only bugs with this in their names; all by default.
         only: Vec<String>,
     },
-    /// Count the planted bugs that the general swarms find, with seeds and processor seconds for each.
-    Kills {
-        /// How many seeds are tried at most; a third of it with transactions.
-        #[arg(long, default_value_t = 300)]
-        seeds: u64,
-        #[command(flatten)]
-        subject: search::BugSearchArgs,
-    },
-    /// Compare `hunt` with uniform seeds on rare bugs. This takes hours.
-    Race(search::race::SweepVersusHuntArgs),
+    /// Count the planted bugs that sweeps and hunts of the general swarms find, with the processor seconds for each.
+    Kills(kills::KillsArgs),
+    /// Count the lines of protocols, nodes and engines that the general swarms do not reach.
+    Coverage(coverage::CoverageArgs),
     /// Print each test of the courses, its scenario, and a bug that makes it fail.
     Scenarios {
         #[command(flatten)]
@@ -179,16 +174,14 @@ fn main() -> ExitCode {
             }
         }
         Chore::Bugs { seeds, only } => exit_code("bugs", bugs::run_all(root, seeds, &only)),
-        Chore::Kills { seeds, subject } => {
-            exit_code("kills", search::kills::run(root, &subject, seeds).map(|()| true))
-        }
+        Chore::Kills(options) => exit_code("kills", kills::run(root, &options).map(|()| true)),
+        Chore::Coverage(options) => exit_code("coverage", coverage::run(root, &options).map(|()| true)),
         Chore::Soak(options) => exit_code("soak", soak::run(root, &options)),
         Chore::Real(options) => exit_code("real", real::run(root, &options)),
         Chore::CatchUp => exit_code("catch-up", catch_up::run(root).map_err(|error| error.to_string())),
         Chore::Upgrade { from } => {
             exit_code("upgrade", upgrade::run(root, from).map(|()| true).map_err(|error| error.to_string()))
         }
-        Chore::Race(race) => exit_code("race", race.run(root)),
         Chore::Scenarios { judging } if judging.judge => exit_code("scenarios", labs::judge(root, &judging)),
         Chore::Scenarios { .. } => exit_code(
             "scenarios",

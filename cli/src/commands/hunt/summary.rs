@@ -30,6 +30,7 @@ pub(super) fn show(
         term.json(&json!({
             "seed": args.seed, "bug": args.changes.bug, "runs": results.runs, "states": states, "digest": digest,
             "end": end, "seconds": took.as_secs_f64(), "findings": Vec::from_iter(results.found.iter().map(document)),
+            "unusual": Vec::from_iter(results.shifts.iter().map(|(_, shift)| shift)),
             "inconclusive": results.inconclusive.as_ref().map_or(0, |(runs, _)| *runs),
             "deterministic": results.difference.is_none(),
         }));
@@ -37,7 +38,8 @@ pub(super) fn show(
     let out = Terminal::people(args.json);
     let title =
         if let [hunt] = hunts { hunt.scenario().name() } else { counted(hunts.len() as u64, "scenario") };
-    let style = if results.found.is_empty() { Style::Green } else { Style::Red };
+    let findings = results.found.len() + results.shifts.len();
+    let style = if findings == 0 { Style::Green } else { Style::Red };
     let mut lines = vec![
         format!(
             "{}: {} in {}",
@@ -47,7 +49,7 @@ pub(super) fn show(
         ),
         format!(
             "  {}, {} reached",
-            term.paint(out, style, counted(results.found.len() as u64, "finding")),
+            term.paint(out, style, counted(findings as u64, "finding")),
             counted(states, "state")
         ),
         format!("  digest {digest}"),
@@ -59,8 +61,14 @@ pub(super) fn show(
         .map(|note| plain(&note));
     lines.extend(open.chain(unmet.map(bug_not_reached)).map(|note| wrapped("  ", &one_line(&note))));
     lines.extend(results.difference.iter().map(ToString::to_string));
+    let of = |scenario: &str| if hunts.len() > 1 { format!(" of {scenario}") } else { String::new() };
+    for (scenario, shift) in &results.shifts {
+        let what = one_line(&format!("unusual measure{}", of(scenario)));
+        lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
+        lines.push(wrapped("    ", &shift.to_string()));
+    }
     for HuntFinding { scenario, finding, run, kept, has_commands, .. } in &results.found {
-        let of = if hunts.len() > 1 { format!(" of {scenario}") } else { String::new() };
+        let of = of(scenario);
         let what = one_line(&format!("{}{of} in run {}", finding.signature, count(*run)));
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
         let told = [&finding.message].into_iter().chain(summary_evidence(finding)).map(|line| one_line(line));
@@ -83,7 +91,7 @@ pub(super) fn show(
     match end {
         End::Interrupted => Exit::Interrupted,
         _ if results.difference.is_some() => Exit::Diverged,
-        _ if !results.found.is_empty() => Exit::Violation,
+        _ if findings > 0 => Exit::Violation,
         _ if results.inconclusive.is_some() || unmet.is_some() || results.runs == 0 => Exit::Inconclusive,
         _ => Exit::Holds,
     }

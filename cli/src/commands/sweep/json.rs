@@ -64,6 +64,7 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         "tally": totals.verdicts(),
         "not_finished": Vec::from_iter(unfinished),
         "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
+        "unusual": Vec::from_iter(totals.shifts()),
         "evidence": BTreeMap::from_iter(evidence),
         "replays": BTreeMap::from_iter(saved),
         "not_saved": BTreeMap::from_iter(lost),

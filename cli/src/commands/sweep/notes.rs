@@ -51,6 +51,7 @@ fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> SweepCaveat<'a> 
         Caveat::UnsupportedCalls(calls) => {
             ("unsupported", format!("{}: each failed with ENOSYS", calls.join(", ")))
         }
+        Caveat::Shifted(shift) => ("unusual", shift.to_string()),
         Caveat::ShardConflict(shard) => {
             ("not deterministic", format!("shard {shard} ran twice with different digests"))
         }

@@ -50,6 +50,7 @@ impl SummaryFormatter<'_> {
         let style = match self.sweep.conclusion() {
             Conclusion::Holds => Style::Green,
             Conclusion::NotDeterministic => Style::Red,
+            Conclusion::Violation => Style::Red,
             _ if total.violations() > 0 => Style::Red,
             _ => Style::Yellow,
         };
@@ -179,6 +180,10 @@ pub(super) fn verdicts(sweep: &Sweep<'_>, scenarios: &[ScenarioTotals<'_>]) -> S
     }
     if unstable > 0 {
         text += &format!("; {} not deterministic", count(unstable));
+    }
+    let shifts = scenarios.iter().flat_map(ScenarioTotals::shifts).count() as u64;
+    if shifts > 0 {
+        text += &format!("; {}", counted(shifts, "unusual measure"));
     }
     if missed > 0 {
         text += &format!("; {} not reached", counted(missed, "required situation"));

@@ -52,6 +52,8 @@ pub struct EngineActivity {
     pub write_stalls: u64,
     /// The size of their files on the node that has the most.
     pub file_bytes: u64,
+    /// The files of the node that has the most, with its journal.
+    pub files: u64,
     /// The size of the keys and values that one node holds.
     pub live_bytes: u64,
 }
@@ -215,6 +217,8 @@ measures! {
     true "stray-replicas" "deleted replicas whose files are still on a live server" |s| s.placement.strays;
     true "replicas-apart" "replicas that the fullest live server has beyond the emptiest" |s| s.placement.apart;
     false "index-builds" "indexes that clients of the workload `index` built" |s| s.index_builds;
+    true "disk-files" "files of the built-in server that has the most" |s| s.engines.files;
+    false "write-skews" "write skews in the whole history; they count at the end of the run" |s| s.transactions.write_skews;
 }
 
 /// Returns the name and the one-line description of every measure.

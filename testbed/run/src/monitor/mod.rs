@@ -89,7 +89,7 @@ pub(crate) fn with_log_shape<R: Replica>(
 }
 
 /// A 64-bit hash of an entry's payload, for comparing entries without storing them.
-fn fingerprint(payload: &Payload) -> u64 {
+pub(crate) fn fingerprint(payload: &Payload) -> u64 {
     match payload {
         Payload::Noop => 0,
         Payload::Command(command) => mix_bytes(mix(1, command.proposed_at.0), &command.data),

@@ -15,19 +15,21 @@ use crate::hash::{self, mix, mix_bytes};
 const KEPT: usize = 4096;
 
 pub(super) struct StatesEqualMonitor {
-    /// The hash of each pair at the index `latest`, by family and key.
-    pairs: Vec<BTreeMap<Vec<u8>, u64>>,
+    /// The hash of each pair at the index `latest`, and the index that wrote it, by family and key.
+    pairs: Vec<BTreeMap<Vec<u8>, (u64, Index)>>,
     latest: Index,
     /// The newest first.
     firsts: VecDeque<ExpectedHashes>,
-    /// The hash of the changes that each node is writing.
-    writing: Vec<Option<u64>>,
+    /// How the changes that each node is writing differ from the first ones.
+    differences: Vec<Option<Broken>>,
 }
 
 /// The first application of an entry.
 struct ExpectedHashes {
     node: NodeId,
     changes: u64,
+    /// One bit for each change, chosen by its hash. A change without its bit is not among them.
+    sketch: u64,
     /// The exclusive or of all pairs' hashes afterwards.
     state: u64,
 }
@@ -48,56 +50,100 @@ fn of_change(change: &Change) -> u64 {
 
 impl StatesEqualMonitor {
     pub(super) fn new(nodes: usize) -> Self {
-        Self { pairs: Vec::new(), latest: Index::ZERO, firsts: VecDeque::new(), writing: vec![None; nodes] }
+        Self {
+            pairs: Vec::new(),
+            latest: Index::ZERO,
+            firsts: VecDeque::new(),
+            differences: vec![None; nodes],
+        }
     }
 
     fn first(&self, index: Index) -> Option<&ExpectedHashes> {
         self.firsts.get(self.latest.0.checked_sub(index.0)?.try_into().ok()?)
     }
 
-    /// Returns the difference that a change makes to the state's hash.
-    fn apply(&mut self, change: &Change) -> u64 {
+    /// Returns the difference that a change at `index` makes to the state's hash.
+    fn apply(&mut self, change: &Change, index: Index) -> u64 {
         let (Change::Put { family, .. } | Change::Delete { family, .. } | Change::DeleteRange { family, .. }) =
             change;
         self.pairs.resize_with(self.pairs.len().max(usize::from(family.0) + 1), BTreeMap::new);
         let pairs = &mut self.pairs[usize::from(family.0)];
         match change {
             Change::Put { key, .. } => {
-                let new = of_change(change);
+                let new = (of_change(change), index);
                 let old = pairs.get_mut(key).map(|old| std::mem::replace(old, new));
-                new ^ old.or_else(|| pairs.insert(key.clone(), new)).unwrap_or(0)
+                new.0 ^ old.or_else(|| pairs.insert(key.clone(), new)).map_or(0, |(old, _)| old)
             }
-            Change::Delete { key, .. } => pairs.remove(key).unwrap_or(0),
+            Change::Delete { key, .. } => pairs.remove(key).map_or(0, |(old, _)| old),
             Change::DeleteRange { from, to, .. } => {
                 let gone = pairs.extract_if(from.clone().., |key, _| to.as_ref().is_none_or(|to| key < to));
-                gone.fold(0, |all, (_, pair)| all ^ pair)
+                gone.fold(0, |all, (_, (pair, _))| all ^ pair)
             }
         }
     }
+
+    /// Names a key in which a snapshot at `index` is wrong. `difference` is that between its hash and the right one.
+    fn wrong_key(
+        &self,
+        index: Index,
+        families: &[Vec<(Vec<u8>, Vec<u8>)>],
+        difference: u64,
+    ) -> Option<String> {
+        (0..).map(Family).zip(families).zip(&self.pairs).find_map(|((family, held), known)| {
+            // A key that was written since may rightly differ.
+            let mut settled = known.iter().filter(|(_, (_, written))| *written <= index);
+            let wrong =
+                settled.find_map(|(key, (hash, _))| match held.binary_search_by(|(it, _)| it.cmp(key)) {
+                    Ok(at) => {
+                        (of_pair(family, key, &held[at].1) != *hash).then_some(("has another value for", key))
+                    }
+                    Err(_) => Some(("lacks", key)),
+                });
+            let surplus = || held.iter().find(|(key, value)| of_pair(family, key, value) == difference);
+            let (what, key) = wrong.or_else(|| Some(("still has", &surplus()?.0)))?;
+            Some(format!(": it {what} the key `{}`", key.escape_ascii()))
+        })
+    }
+}
+
+fn bit_of(change: u64) -> u64 {
+    1 << (change % 64)
+}
+
+/// Describes the changes of a node that differ from the first ones at their index.
+#[cold]
+fn other_changes(node: NodeId, index: Index, batch: &Batch, first: &ExpectedHashes) -> Broken {
+    let surplus = batch.changes.iter().find(|change| first.sketch & bit_of(of_change(change)) == 0);
+    let what = match surplus.or(batch.changes.first()) {
+        Some(Change::Put { key, .. }) => format!("it writes the key `{}`", key.escape_ascii()),
+        Some(Change::Delete { key, .. }) => format!("it deletes the key `{}`", key.escape_ascii()),
+        Some(Change::DeleteRange { from, .. }) => {
+            format!("it deletes the keys from `{}` on", from.escape_ascii())
+        }
+        None => "it changes nothing".to_owned(),
+    };
+    format!("{node} made other changes at index {index} than {} had made there: {what}", first.node)
 }
 
 impl<R: Replica> Monitor<R> for StatesEqualMonitor {
     fn writes(&mut self, node: NodeId, index: Index, batch: &Batch) {
-        let changes = batch.changes.iter().map(of_change).fold(0, mix);
-        self.writing[node.slot()] = Some(changes);
+        let hashes = batch.changes.iter().map(of_change);
+        let (changes, sketch) =
+            hashes.fold((0, 0), |(all, sketch), hash| (mix(all, hash), sketch | bit_of(hash)));
+        let first = self.first(index).filter(|first| first.changes != changes);
+        self.differences[node.slot()] = first.map(|first| other_changes(node, index, batch, first));
         if index == self.latest.next() {
             let before = self.firsts.front().map_or(0, |first| first.state);
-            let state = batch.changes.iter().fold(before, |state, change| state ^ self.apply(change));
+            let state = batch.changes.iter().fold(before, |state, change| state ^ self.apply(change, index));
             self.firsts.truncate(KEPT - 1);
-            self.firsts.push_front(ExpectedHashes { node, changes, state });
+            self.firsts.push_front(ExpectedHashes { node, changes, sketch, state });
             self.latest = index;
         }
     }
 
-    /// Compares here and not in `writes`, so that `state-machine-safety` reports first if the entries differ.
-    fn applied(&mut self, node: NodeId, entry: &Entry) -> Result<(), Broken> {
-        match (self.writing[node.slot()].take(), self.first(entry.mark.index)) {
-            (Some(changes), Some(first)) if changes != first.changes => Err(format!(
-                "{node} made other changes at index {} than {} had made there",
-                entry.mark.index, first.node
-            )),
-            _ => Ok(()),
-        }
+    /// Reports here and not in `writes`, so that `state-machine-safety` reports first if the entries differ.
+    fn applied(&mut self, node: NodeId, _entry: &Entry) -> Result<(), Broken> {
+        self.differences[node.slot()].take().map_or(Ok(()), Err)
     }
 
     fn holds(
@@ -114,7 +160,8 @@ impl<R: Replica> Monitor<R> for StatesEqualMonitor {
         }
         match self.first(index) {
             Some(first) if first.state != state => Err(format!(
-                "{node} took a snapshot at index {index} that differs from what the entries up to there wrote"
+                "{node} took a snapshot at index {index} that differs from what the entries up to there wrote{}",
+                self.wrong_key(index, families, first.state ^ state).unwrap_or_default()
             )),
             _ => Ok(()),
         }

@@ -165,7 +165,7 @@ impl Kind {
 
     /// Whether a swarm draws the kind if it lists no kinds. A newer kind would change the runs of existing scenarios.
     pub fn is_in_default_swarm(self) -> bool {
-        !matches!(self, Self::Rollback | Self::LostFile)
+        !matches!(self, Self::Rollback | Self::LostFile | Self::Redeliver)
     }
 
     /// Adapts an action on one node for use in a swarm.

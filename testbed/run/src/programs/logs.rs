@@ -9,11 +9,10 @@ use std::rc::Rc;
 use contract::{Effect, Entry, Index, Mark, Membership, NodeId, Observer as _, Payload, Role, Token, View};
 
 use super::replica::{LogRecord, ProgramReplica};
+use crate::audit::{AuditCheck, no_quorum};
 use crate::report::Finding;
 use crate::watch::Watch;
 
-/// The name of the check that only reported logs have.
-const QUORUM: &str = "committed-on-quorum";
 /// Every write is durable when it is reported, so one token serves all.
 const TOKEN: Token = Token(0);
 
@@ -43,11 +42,6 @@ impl NodeLog {
 
 fn membership_of(entry: &Entry) -> Option<&Membership> {
     if let Payload::Membership(membership) = &entry.payload { Some(membership) } else { None }
-}
-
-fn names(nodes: impl IntoIterator<Item = NodeId>) -> String {
-    let names = Vec::from_iter(nodes.into_iter().map(|node| node.to_string()));
-    if names.is_empty() { "no node".to_owned() } else { names.join(", ") }
 }
 
 pub(super) struct ReportedLogs {
@@ -149,7 +143,7 @@ impl ReportedLogs {
         let memberships = BTreeSet::from_iter(proposed.chain([&self.membership]));
         let has_quorum = memberships.iter().any(|it| it.is_quorum(holds));
         let Some(holder) = self.nodes.iter().find(|log| log.holds(mark)).filter(|_| has_quorum) else {
-            let holders = names((1..=self.nodes.len() as u16).map(NodeId).filter(|node| holds(*node)));
+            let holders = (1..=self.nodes.len() as u16).map(NodeId).filter(|node| holds(*node));
             let ends = (1..)
                 .map(NodeId)
                 .zip(&self.nodes)
@@ -159,9 +153,11 @@ impl ReportedLogs {
                 .map(|it| format!("a membership that may count: {it}"))
                 .chain(ends)
                 .collect();
-            let message =
-                format!("{node} committed {mark}, which is durable on {holders} and so on no quorum");
-            return Err(Finding::of_run(QUORUM, message, evidence));
+            return Err(Finding::of_run(
+                AuditCheck::CommittedOnQuorum.name(),
+                no_quorum(node, mark, holders),
+                evidence,
+            ));
         };
         if last.index > holder.start.index && !holder.holds(last) {
             let message = format!("{node} committed {mark}, whose log lacks the committed entry {last}");

@@ -28,6 +28,9 @@ pub struct EngineSpec {
     /// A segment of the server's journal.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub journal_bytes: Option<usize>,
+    /// A chunk of a snapshot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub chunk_bytes: Option<usize>,
     /// Whether an LSM tree compresses its blocks with LZ4.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub compresses: bool,
@@ -43,7 +46,7 @@ pub struct EngineSpec {
 impl EngineSpec {
     /// The sizes of a page, which is a power of two. `storage::BTreeOptions` sets them.
     pub const PAGES: RangeInclusive<usize> = 512..=32768;
-    /// The smallest level and the smallest cache.
+    /// The smallest level, cache and chunk.
     pub const SMALLEST: usize = 256;
     /// The sizes of a journal's segment.
     pub const JOURNALS: RangeInclusive<usize> = 1 << 10..=64 << 20;
@@ -60,6 +63,7 @@ impl EngineSpec {
             cache_bytes: None,
             flush_every: None,
             journal_bytes: None,
+            chunk_bytes: None,
             compresses: false,
             filter_bits: None,
             lists_files: false,
@@ -73,6 +77,7 @@ impl EngineSpec {
             ("page_bytes", self.page_bytes.is_none_or(is_page)),
             ("level_bytes", self.level_bytes.is_none_or(|bytes| bytes >= Self::SMALLEST)),
             ("cache_bytes", self.cache_bytes.is_none_or(|bytes| bytes >= Self::SMALLEST)),
+            ("chunk_bytes", self.chunk_bytes.is_none_or(|bytes| bytes >= Self::SMALLEST)),
             ("filter_bits", self.filter_bits.is_none_or(|bits| bits <= Self::FILTER_BITS_MAX)),
             ("flush_every", self.flush_every != Some(0)),
             ("journal_bytes", self.journal_bytes.is_none_or(|bytes| Self::JOURNALS.contains(&bytes))),
@@ -91,6 +96,7 @@ impl fmt::Display for EngineSpec {
             ("cache", self.cache_bytes),
             ("flush-every", self.flush_every),
             ("journal", self.journal_bytes),
+            ("chunk", self.chunk_bytes),
             ("filter-bits", self.filter_bits),
         ];
         if self.compresses {

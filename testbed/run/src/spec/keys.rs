@@ -1,5 +1,6 @@
 //! How a key-value workload chooses its keys.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,9 @@ pub struct KeyAccess {
     pub scan_length: Option<u32>,
     /// The length of a first phase, in which the clients only write every key once.
     pub preload: Option<Duration>,
+    /// For this many operations of all clients the data only grows, then for as many it only shrinks, and so on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub tide: Option<NonZeroU32>,
 }
 
 /// The distributions of YCSB (Cooper and others, SoCC 2010).

@@ -9,6 +9,7 @@ mod engine;
 mod keys;
 mod maelstrom;
 mod placement;
+mod recovery;
 mod schedule;
 mod sql;
 
@@ -28,6 +29,7 @@ pub use self::engine::EngineSpec;
 pub use self::keys::{KeyAccess, KeyDistribution};
 pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload, Topology};
 pub use self::placement::PlacementSpec;
+pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
 pub use self::sql::SqlSpec;
 use crate::measure::Expectation;
@@ -95,6 +97,9 @@ pub struct RunSpec {
     pub founders: Option<Membership>,
     /// The checks.
     pub checks: Checks,
+    /// Further demands on the quiet tail.
+    #[serde(default, skip_serializing_if = "RecoverySpec::is_off")]
+    pub recovery: RecoverySpec,
     /// The expectations about the run's measures.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub expectations: Vec<Expectation>,
@@ -127,12 +132,39 @@ pub struct SystemSpec {
     /// The commands, if the nodes run unmodified programs. The options are then placeholders.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commands: Option<Box<CommandSpec>>,
+    /// The service that a protocol replicates, unless the run has transactions.
+    #[serde(default, skip_serializing_if = "ServiceKind::is_default")]
+    pub service: ServiceKind,
+}
+
+/// A key-value service.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum ServiceKind {
+    /// A command is one operation. The planted bugs of the service are here.
+    #[default]
+    Kv,
+    /// A command has several operations, as on real servers.
+    Multi,
+}
+
+impl ServiceKind {
+    fn is_default(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 impl SystemSpec {
     /// A system with one version.
     pub fn new(name: impl Into<String>, options: serde_json::Value) -> Self {
-        Self { name: name.into(), later_versions: Vec::new(), options, commands: None }
+        Self {
+            name: name.into(),
+            later_versions: Vec::new(),
+            options,
+            commands: None,
+            service: ServiceKind::Kv,
+        }
     }
 
     /// The names of all versions, the first one first.
@@ -184,6 +216,7 @@ impl RunSpec {
             zones: Vec::new(),
             founders: None,
             checks,
+            recovery: RecoverySpec::default(),
             expectations: Vec::new(),
             until,
             warm_up: None,

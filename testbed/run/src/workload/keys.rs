@@ -53,11 +53,17 @@ impl KeyChooser {
 
     /// Plain workloads keep their short names. The others need names that sort by number, for their scans.
     pub(super) fn name(&self, index: u32) -> Bytes {
-        if self.access == KeyAccess::default() {
+        if (KeyAccess { tide: None, ..self.access }) == KeyAccess::default() {
             key_name(index)
         } else {
             format!("k{index:08}").into_bytes().into()
         }
+    }
+
+    /// Whether the data grows at a client's operation with this number. `None` without a tide.
+    pub(super) fn is_growing(&self, number: u64) -> Option<bool> {
+        let phase = number * u64::from(self.clients) / u64::from(self.access.tide?.get());
+        Some(phase.is_multiple_of(2))
     }
 
     fn scatter(&self, rank: u64) -> u32 {

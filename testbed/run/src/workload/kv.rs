@@ -79,7 +79,11 @@ impl KvClient {
                 .rposition(|share| *share > 0.0)
                 .expect("at least one operation type must have a non-zero probability")
         };
-        let name = Op::NAMES[choice.unwrap_or_else(last)];
+        let name = match (Op::NAMES[choice.unwrap_or_else(last)], self.chooser.is_growing(self.made)) {
+            ("delete", Some(true)) => "put",
+            ("put" | "append" | "cas" | "decide", Some(false)) => "delete",
+            (name, _) => name,
+        };
         let (first, end) = match name {
             "put" => (self.chooser.written(first), 0),
             "scan" => self.chooser.scanned(first, second),

@@ -49,7 +49,7 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
         )
     }
 
-    fn live_servers(&self) -> impl Iterator<Item = (NodeId, &Server<R, E>)> {
+    pub(super) fn live_servers(&self) -> impl Iterator<Item = (NodeId, &Server<R, E>)> {
         (1..).map(NodeId).zip(&self.servers).filter_map(|(node, server)| Some((node, server.as_ref()?)))
     }
 
@@ -58,7 +58,7 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     }
 
     /// A group's membership, as the replica with the highest commit index knows it.
-    fn members(&self, group: GroupId) -> Membership {
+    pub(super) fn members(&self, group: GroupId) -> Membership {
         let known =
             self.live_servers().filter_map(|(_, it)| Some((it.view(group)?.commit, it.membership(group)?)));
         known.max().map(|(_, members)| members).unwrap_or_default()

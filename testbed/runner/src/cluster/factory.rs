@@ -19,7 +19,7 @@ use crate::service::{AnyService, first_layout};
 const SEGMENT_BYTES: usize = 256 * 1024;
 /// How many entries a node applies before it flushes its engine, unless the spec sets it.
 const FLUSH_EVERY: usize = 256;
-/// The size of one part of a snapshot.
+/// The size of one part of a snapshot, unless the spec sets it.
 const CHUNK_BYTES: usize = 64 * 1024;
 /// How many requests may wait at one node.
 const WAITING_REQUESTS: usize = 10_000;
@@ -125,7 +125,7 @@ impl<R: Replica> ServerParts<R> {
             options: HostOptions {
                 journal: self.journal(),
                 flush_every: self.spec.engine.flush_every.unwrap_or(FLUSH_EVERY) as u64,
-                chunk_bytes: CHUNK_BYTES,
+                chunk_bytes: self.spec.engine.chunk_bytes.unwrap_or(CHUNK_BYTES),
                 waiting_requests: WAITING_REQUESTS,
             },
             observer: watch,

@@ -2,6 +2,7 @@
 
 mod census;
 mod factory;
+mod tail;
 
 use std::rc::Rc;
 
@@ -10,7 +11,6 @@ use contract::{
     ProtocolOptions, Replica, Role, Seed, Time,
 };
 use node::{HostError, HostStats};
-use protocols::KvService;
 use protocols::any::{self, AnyReplica};
 use run::limit::{Ask, Unfinished};
 use run::measure::Sample;
@@ -26,6 +26,7 @@ use sim::fault::Fault;
 use sim::{Event, Injected, SimEnv, World};
 
 use self::factory::{ServerFactory, Watches};
+use self::tail::QuietTail;
 use crate::boxed_engine::BoxedEngine;
 use crate::client_env::ClientEnv;
 use crate::clients::AnyClient;
@@ -58,6 +59,7 @@ struct ProtocolCluster<R: Replica, E: Engines> {
     watches: Rc<Watches<R>>,
     servers: Vec<Option<Server<R, E>>>,
     minority: RequestsToMinority,
+    tail: QuietTail,
     /// The statistics of hosts that have crashed.
     past: HostStats,
     past_write_stalls: u64,
@@ -155,8 +157,10 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
                 let Packet::Response { response, .. } = message else {
                     unreachable!("a client received a packet that is not a response")
                 };
-                if let (Address::Node(server), Ok(_)) = (from, &response.result) {
-                    self.minority.answered(server, client, response.seq);
+                match (from, &response.result) {
+                    (Address::Node(server), Ok(_)) => self.minority.answered(server, client, response.seq),
+                    (Address::Node(server), Err(reason)) => self.tail.refused(server, *reason),
+                    (Address::Client(_), _) => {}
                 }
                 self.clients[client.slot()].on_response(from, response);
             }
@@ -184,8 +188,12 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
         }
     }
 
-    /// Recomputes which servers reach a quorum.
+    /// Notes the start of the quiet tail, and recomputes which servers reach a quorum.
     fn on_faults_changed(&mut self, nemesis: &Nemesis) {
+        if self.world.now() >= self.spec.quiet_from {
+            let targets = || self.watches.all().iter().map(|watch| watch.highest_applied()).collect();
+            self.tail.targets.get_or_insert_with(targets);
+        }
         let members = FaultTarget::membership(self);
         let reaches = |from: NodeId, to: NodeId| !self.world.is_cut(from, to);
         self.minority.update_links(self.spec.world.nodes, &members, reaches);
@@ -226,51 +234,22 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
         engines.stats = engine;
         engines.write_stalls =
             self.past_write_stalls + self.servers.iter().flatten().map(Server::write_stalls).sum::<u64>();
-        engines.file_bytes =
-            nodes.map(|node| engine::file_bytes(&self.world.disk_entries(node))).max().unwrap_or(0);
+        for disk in nodes.map(|node| self.world.disk_entries(node)) {
+            engines.file_bytes = engines.file_bytes.max(engine::file_bytes(&disk));
+            engines.files =
+                engines.files.max(disk.iter().filter(|entry| entry.file.is_some()).count() as u64);
+        }
         engines.live_bytes = self.watches.all().iter().map(|watch| watch.live_bytes()).sum();
     }
 
     fn describe_nodes(&self) -> Vec<String> {
-        if self.spec.placement.is_some() {
-            return self.describe_groups();
-        }
-        let mut lines = Vec::new();
-        let mut up = 0;
-        for (node, server) in (1..).map(NodeId).zip(&self.servers) {
-            let state = match server {
-                None => "down".to_owned(),
-                Some(server) => match (server.view(GroupId(0)), server.failure()) {
-                    (Some(view), _) => {
-                        up += 1;
-                        let leader = view.leader.map_or("nobody".to_owned(), |leader| leader.to_string());
-                        let members = server.membership(GroupId(0)).unwrap_or_default();
-                        format!(
-                            "{} of term {}, follows {leader}, its log ends at {}, committed up to {}, members {members}",
-                            view.role, view.epoch.0, view.last.index.0, view.commit.0
-                        )
-                    }
-                    (None, Some(failure)) => format!("stopped: {failure}"),
-                    (None, None) => "still recovering".to_owned(),
-                },
-            };
-            lines.push(format!("{node} is {state}"));
-        }
-        let membership = FaultTarget::membership(self);
-        let is_up =
-            |node: NodeId| self.servers[node.slot()].as_ref().is_some_and(|s| s.view(GroupId(0)).is_some());
-        let whether = if membership.is_quorum(is_up) { "a quorum" } else { "no quorum" };
-        let nodes = self.servers.len();
-        lines.push(format!("{up} of {nodes} nodes are up, {whether} of those who vote: {membership}"));
-        let leader =
-            FaultTarget::leader(self).map_or("nobody leads".to_owned(), |node| format!("{node} leads"));
-        lines.push(format!("{leader}, after {} elections", self.seen().elections));
-        let others = (1..self.watches.all().len() as u32).map(GroupId);
-        lines.extend(others.map(|group| match self.leader_of(group) {
-            Some(node) => format!("{node} leads {group}"),
-            None => format!("nobody leads {group}"),
-        }));
-        lines
+        let states =
+            if self.spec.placement.is_some() { self.describe_groups() } else { self.describe_servers() };
+        self.tail.describe_refusals().chain(states).collect()
+    }
+
+    fn laggard(&self) -> Option<String> {
+        self.first_laggard()
     }
 
     fn owes_progress(&self) -> bool {
@@ -488,16 +467,18 @@ fn run_once<R: Replica, E: Engines>(
     let harness = Harness::new(spec, context, operators, || None);
     notes::begin::<R>(recorder, &harness.world, spec);
     let groups = spec.transactions.as_ref().map_or(1, |transactions| 1 + transactions.groups());
-    let watches = Rc::new(Watches::new(groups, Box::new(harness.watches(profile.log))));
+    let (watch, audited) = (harness.watches(profile.log), Rc::clone(&harness.spec));
+    let watches =
+        Rc::new(Watches::new(groups, Box::new(move |group| watch(group).audited(&audited, &profile))));
     if spec.conditions().iter().any(|condition| condition.mentions(NodeEvent::EngineFlushPending)) {
         watch_flushes(&harness.world, watches.of(GroupId(0)), Rc::clone(&harness.alarms));
     }
     if harness.uses_operation_order() {
         harness.records.borrow_mut().history.reserve(2 * spec.expected_operations());
-        watches.of(GroupId(0)).collect_order(|command| {
-            let request = KvService::decode(command);
-            (request.client, request.seq)
-        });
+        watches.of(GroupId(0)).collect_order(crate::service::sender_decoder(spec.system.service));
+    }
+    if !profile.retries_are_safe {
+        harness.world.exclude_old_requests();
     }
     let store = spec.transactions.clone().map(StoreMetadata::new);
     let cluster = ProtocolCluster::<R, E> {
@@ -520,6 +501,7 @@ fn run_once<R: Replica, E: Engines>(
         watches,
         servers: (0..spec.world.nodes).map(|_| None).collect(),
         minority: RequestsToMinority::default(),
+        tail: QuietTail::default(),
         past: HostStats::default(),
         past_write_stalls: 0,
         clients: Vec::new(),

@@ -1,0 +1,143 @@
+//! The audit checks each replica against its own log, and against the messages that it has exchanged.
+//!
+//! The [monitors](crate::monitor) see a bug once it has done harm, which often takes further faults. The audit sees the
+//! wrong step itself. In return it assumes more: quorums are majorities, and memberships are entries of the log. So a
+//! scenario must ask for its checks, by their names in [`AuditCheck`].
+
+mod commits;
+mod ledger;
+mod reads;
+
+use contract::{Effect, LogShape, Mark, Membership, NodeId, Profile, Replica, RequestId, Token, View};
+
+use self::commits::CommitHistory;
+pub(crate) use self::commits::no_quorum;
+use self::ledger::Ledger;
+use self::reads::ReadAudit;
+use crate::monitor::Broken;
+
+/// An invariant of the audit.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum AuditCheck {
+    /// A message vouches only for durable state, and a restart keeps that state.
+    AcknowledgedDurable,
+    /// A committed entry is durable on a quorum.
+    CommittedOnQuorum,
+    /// The voters in force are those of the log.
+    MembershipOfLog,
+    /// No node holds a lease once a later leader exists.
+    LeasesDisjoint,
+    /// A quorum has confirmed each read since it arrived, unless a lease covers it.
+    ReadsConfirmed,
+}
+
+impl AuditCheck {
+    /// All checks.
+    pub const ALL: &[Self] = &[
+        Self::AcknowledgedDurable,
+        Self::CommittedOnQuorum,
+        Self::MembershipOfLog,
+        Self::LeasesDisjoint,
+        Self::ReadsConfirmed,
+    ];
+
+    /// Its name in the list of monitors.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::AcknowledgedDurable => "acknowledged-durable",
+            Self::CommittedOnQuorum => "committed-on-quorum",
+            Self::MembershipOfLog => "membership-of-log",
+            Self::LeasesDisjoint => "leases-disjoint",
+            Self::ReadsConfirmed => "reads-confirmed",
+        }
+    }
+}
+
+/// The audit of one replica group.
+pub(crate) struct Audit<R: Replica> {
+    checks: Vec<AuditCheck>,
+    /// One for each node. Empty if the protocol keeps no log on disk.
+    ledgers: Vec<Ledger<R>>,
+    commits: CommitHistory,
+    reads: ReadAudit,
+}
+
+pub(crate) type Violation = (AuditCheck, Broken);
+
+impl<R: Replica> Audit<R> {
+    /// The audit with those of the named monitors that are its checks, if there are any.
+    pub(crate) fn new(
+        monitors: &[String],
+        profile: &Profile<R::Timer>,
+        nodes: usize,
+        founders: Membership,
+    ) -> Option<Self> {
+        let is_named = |check: &AuditCheck| monitors.iter().any(|name| name == check.name());
+        let checks = Vec::from_iter(AuditCheck::ALL.iter().copied().filter(is_named));
+        let has_log = profile.failures.stable_storage && profile.log != LogShape::None;
+        (!checks.is_empty()).then(|| Self {
+            checks,
+            ledgers: (0..nodes).filter(|_| has_log).map(|_| Ledger::new(profile.log)).collect(),
+            commits: CommitHistory::new(founders),
+            reads: ReadAudit::new(nodes),
+        })
+    }
+
+    pub(crate) fn started(
+        &mut self,
+        node: NodeId,
+        view: &View,
+        records: &[R::Record],
+        applied: Mark,
+    ) -> Option<Violation> {
+        self.reads.started(node);
+        let ledger = self.ledgers.get_mut(node.slot())?;
+        let kept = ledger.restart(node, view, records, applied);
+        ledger.entries().for_each(|entry| self.commits.add_holder(entry, node));
+        self.violation([(AuditCheck::AcknowledgedDurable, kept)])
+    }
+
+    pub(crate) fn durable(&mut self, node: NodeId, token: Token) {
+        let written = self.ledgers.get_mut(node.slot()).map(|ledger| ledger.durable(token));
+        written.into_iter().flatten().for_each(|entry| self.commits.add_holder(entry, node));
+    }
+
+    pub(crate) fn receives(&mut self, node: NodeId, from: NodeId) {
+        self.reads.receives(node, from);
+    }
+
+    pub(crate) fn reads(&mut self, node: NodeId, request: RequestId) {
+        self.reads.arrives(node, request);
+    }
+
+    pub(crate) fn stepped(
+        &mut self,
+        node: NodeId,
+        replica: &R,
+        view: &View,
+        effects: &[Effect<R>],
+    ) -> Option<Violation> {
+        let of_reads = [
+            (AuditCheck::LeasesDisjoint, self.reads.check_lease(node, replica, view)),
+            (AuditCheck::ReadsConfirmed, self.reads.check_reads(node, replica, view, effects)),
+        ];
+        let of_log = self.ledgers.get_mut(node.slot()).map(|ledger| {
+            [
+                (AuditCheck::AcknowledgedDurable, ledger.stepped(node, view, effects)),
+                (AuditCheck::CommittedOnQuorum, self.commits.advance(node, ledger, view.commit)),
+                (
+                    AuditCheck::MembershipOfLog,
+                    self.commits.check_voters(node, ledger, view, replica.membership()),
+                ),
+            ]
+        });
+        of_log.and_then(|results| self.violation(results)).or_else(|| self.violation(of_reads))
+    }
+
+    /// The first failure of a check that was asked for.
+    fn violation<const N: usize>(&self, results: [(AuditCheck, Result<(), Broken>); N]) -> Option<Violation> {
+        let mut failures = results.into_iter().filter_map(|(check, result)| Some((check, result.err()?)));
+        failures.find(|(check, _)| self.checks.contains(check))
+    }
+}

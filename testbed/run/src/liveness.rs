@@ -1,0 +1,58 @@
+//! Judges the quiet tail: the cluster must answer again, serve each kind of operation, and leave no member behind.
+
+use contract::NodeId;
+use sim::World;
+
+use crate::plan::Core;
+use crate::records::Records;
+use crate::report::Finding;
+use crate::spec::RunSpec;
+use crate::system::SystemUnderTest;
+
+const CHECK: &str = "liveness";
+
+/// The first unmet demand at the end of a run.
+pub(crate) fn finding<S: SystemUnderTest>(
+    spec: &RunSpec,
+    world: &World<S::Message>,
+    records: &Records,
+    system: &S,
+) -> Option<Finding> {
+    let liveness = spec.checks.liveness?;
+    let tail = liveness.after_heal.as_secs_f64();
+    let (signature, message) = if records.answered_in_quiet < liveness.operations {
+        let (answered, demanded) = (records.answered_in_quiet, liveness.operations);
+        let message = format!(
+            "only {answered} operations were answered in the {tail} s after the faults had ended, {demanded} were demanded"
+        );
+        (CHECK, message)
+    } else if let Some((kind, at)) = records.progress.as_ref().and_then(|progress| progress.overdue) {
+        (
+            "liveness/progress",
+            format!("no {kind} succeeded from the end of the faults at {} until {at}", spec.quiet_from),
+        )
+    } else if let Some(laggard) = laggard(spec, system) {
+        ("liveness/catch-up", format!("{laggard}, {tail} s after the faults had ended"))
+    } else {
+        let sizes = (1..=spec.world.nodes).map(NodeId).map(|node| (world.disk_bytes(node), node));
+        let (space, (bytes, node)) =
+            spec.recovery.space.zip(sizes.max()).filter(|(space, (bytes, _))| bytes > space)?;
+        ("liveness/space", format!("the files of {node} have {bytes} bytes, and {space} are allowed"))
+    };
+    Some(Finding {
+        signature: signature.to_owned(),
+        ..Finding::of_run(CHECK, message, system.describe_nodes())
+    })
+}
+
+/// Whether a longer quiet tail could not change the verdict on progress and catching up.
+pub(crate) fn is_settled(spec: &RunSpec, records: &Records, system: &impl SystemUnderTest) -> bool {
+    let has_progress = records.progress.as_ref().is_none_or(|it| it.overdue.is_none() && it.is_settled());
+    has_progress && laggard(spec, system).is_none()
+}
+
+fn laggard(spec: &RunSpec, system: &impl SystemUnderTest) -> Option<String> {
+    // Outside a core, the faults stay.
+    let are_all_healed = spec.checks.liveness.is_some_and(|liveness| liveness.core == Core::All);
+    (spec.recovery.catch_up && are_all_healed).then(|| system.laggard())?
+}

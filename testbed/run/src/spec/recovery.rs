@@ -1,0 +1,24 @@
+//! The demands on a healed cluster, beyond a number of answers.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// Further demands of [`Checks::liveness`](crate::plan::Checks::liveness). Each is off by default.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
+#[non_exhaustive]
+pub struct RecoverySpec {
+    /// The time after the faults within which each kind of operation must succeed again.
+    pub within: Option<Duration>,
+    /// Whether each live member must reach the entries from before the faults ended.
+    pub catch_up: bool,
+    /// The most bytes that a node's files may have at the end.
+    pub space: Option<u64>,
+}
+
+impl RecoverySpec {
+    pub(super) fn is_off(&self) -> bool {
+        *self == Self::default()
+    }
+}

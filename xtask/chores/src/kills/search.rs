@@ -1,0 +1,90 @@
+//! One search for one planted bug. It is a process of its own, as a user would run it.
+
+use std::io::{self, Read};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+use serde_json::Value;
+use wait4::Wait4;
+
+const SQL_SWARM: &str = "sql/swarm --row lists";
+
+/// A planted bug, and the general swarm that runs its code.
+pub(super) struct Target {
+    pub(super) bug: String,
+    /// A built-in scenario, and its row.
+    pub(super) swarm: &'static str,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Method {
+    Sweep,
+    Hunt,
+}
+
+/// The first finding of a search.
+pub(super) struct Kill {
+    pub(super) signature: String,
+    /// Processor time.
+    pub(super) seconds: f64,
+}
+
+impl Target {
+    /// Reads a line of `seedbed list bugs`.
+    pub(super) fn parse(line: &str) -> Option<Self> {
+        let (bug, places) = line.split_once(':')?.0.split_once(' ')?;
+        let swarm = match places.trim() {
+            // Of all transactional workloads, only those in SQL delete keys.
+            _ if bug == "deletion-passed-over" => SQL_SWARM,
+            "multi-paxos" | "paxos, multi-paxos" => "multi-paxos/swarm",
+            "zab" => "zab/swarm",
+            "vr" => "vr/swarm",
+            "abd" => "abd/swarm",
+            "percolator" | "transactions" => "percolator/swarm --row raft-lsm",
+            "placement" | "sql" => SQL_SWARM,
+            _ => "raft/swarm",
+        };
+        Some(Self { bug: bug.to_owned(), swarm })
+    }
+
+    /// Searches on one thread, and so for at most `seconds` of processor time.
+    pub(super) fn search(
+        &self,
+        program: &Path,
+        method: Method,
+        seed: u64,
+        seconds: u64,
+    ) -> io::Result<Option<Kill>> {
+        let command = match method {
+            Method::Sweep => format!("sweep --seeds {seed}.."),
+            Method::Hunt => format!("hunt --seed {seed}"),
+        };
+        let Self { bug, swarm } = self;
+        let line = format!("{command} {swarm} --bug {bug} --for {seconds}s --jobs 1 --max-failures 1 --json");
+        let (folder, errors) = (tempfile::tempdir()?, tempfile::NamedTempFile::new()?);
+        let mut command = Command::new(program);
+        command.args(line.split(' ')).current_dir(&folder).stdout(Stdio::piped()).stderr(errors.reopen()?);
+        let (mut child, mut out) = (command.spawn()?, Vec::new());
+        child.stdout.take().expect("the child's stdout should be piped").read_to_end(&mut out)?;
+        let ended = child.wait4()?;
+        if !matches!(ended.status.code(), Some(0 | 1 | 3)) {
+            let errors = std::fs::read_to_string(errors)?;
+            return Err(io::Error::other(format!("seedbed {line}: {}\n{errors}", ended.status)));
+        }
+        let seconds = (ended.rusage.utime + ended.rusage.stime).as_secs_f64();
+        Ok(signature(&serde_json::from_slice(&out)?, method).map(|signature| Kill { signature, seconds }))
+    }
+}
+
+/// A violation's signature, or a usual claim that has become rare.
+fn signature(document: &Value, method: Method) -> Option<String> {
+    let (violation, shifts) = match method {
+        Method::Sweep => {
+            let scenario = &document["scenarios"][0];
+            let first = scenario["tally"]["findings"].as_object().and_then(|findings| findings.keys().next());
+            (first.map(String::as_str), &scenario["unusual"])
+        }
+        Method::Hunt => (document["findings"][0]["finding"]["signature"].as_str(), &document["unusual"]),
+    };
+    violation.or(shifts[0]["usual"]["that"].as_str()).map(str::to_owned)
+}
