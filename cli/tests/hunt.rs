@@ -68,7 +68,7 @@ fn liveness_failure_shows_the_leader_term_and_cluster_members() {
     let dir = TestDir::new("hunt-liveness");
     for command in ["sweep --seeds 0..3", "hunt"] {
         let out = dir.line(&format!("{command} small.toml --set {IMPOSSIBLE}")).exits(1).out;
-        assert!(out.contains("is leader of term") && out.contains("n1,n2,n3"), "{out}");
+        assert!(out.contains("is leader of e") && out.contains("n1,n2,n3"), "{out}");
     }
 }
 

@@ -10,7 +10,7 @@ use seedbed_testbed::explain::{Resolution, explain};
 use seedbed_testbed::hunt::Hunt;
 use seedbed_testbed::plan::{Branch, Kind, Plan, Trigger};
 use seedbed_testbed::shrink::{Effort, InTurn, shrink};
-use seedbed_testbed::{Bug, Report, RunOptions, Seed, Verdict, run};
+use seedbed_testbed::{Bug, Report, RunContext, RunOptions, RunSpec, Seed, Verdict, run, run_spec};
 
 use crate::replays::replay;
 use crate::swarms::swarm;
@@ -18,14 +18,14 @@ use crate::swarms::swarm;
 const SECOND: u64 = 1_000_000_000;
 
 /// The messages and disk requests of a run, before a whole second and from then on.
-fn traffic(plan: &Plan, second: u64) -> (Vec<String>, Vec<String>, Report) {
+fn traffic(spec: &RunSpec, second: u64) -> (Vec<String>, Vec<String>, Report) {
     let lines = Rc::<RefCell<Vec<String>>>::default();
     let kept = Rc::clone(&lines);
     let keep = move |line: &str| {
         kept.borrow_mut()
             .extend((line.contains("s deliver ") || line.contains("s disk ")).then(|| line.to_owned()))
     };
-    let report = run(plan, RunOptions { trace: Some(Box::new(keep)), ..RunOptions::default() }).report;
+    let report = run_spec(spec, RunContext::tracing(Some(Box::new(keep)))).report;
     let is_before = |line: &String| {
         line.split('.')
             .next()
@@ -41,23 +41,23 @@ fn traffic(plan: &Plan, second: u64) -> (Vec<String>, Vec<String>, Report) {
 fn branching_a_run_changes_only_events_after_the_branch_point() {
     for (seed, protocol) in (0..8).zip(["raft", "zab", "vr", "percolator"].iter().cycle()) {
         let scenario = swarm(protocol, &[]);
-        let mut plan = scenario.plan(Seed(seed), None).expect("the scenario should yield a plan");
+        let mut spec = scenario.spec(Seed(seed), None).expect("the scenario should yield a run");
         // Branch twice: at 2 s, and then branch the resulting run again at 3 s.
         for (second, pace) in [(2, 0.2), (3, 1.0)] {
-            let (past, future, report) = traffic(&plan, second);
-            plan = scenario.branch(
-                &plan,
+            let (past, future, report) = traffic(&spec, second);
+            spec = scenario.branch_spec(
+                &spec,
                 &report.fired,
                 Branch { at: Time(second * SECOND), seed: Seed(second), pace },
             );
-            let (same, other, _) = traffic(&plan, second);
+            let (same, other, _) = traffic(&spec, second);
             assert!(
                 !past.is_empty() && past == same,
                 "{protocol}, seed {seed}: branching at {second} s should not change earlier events"
             );
             assert!(future != other, "{protocol}, seed {seed}: branching should change later events");
         }
-        assert_eq!(plan.branches().count(), 2);
+        assert_eq!(spec.branches().count(), 2);
     }
 }
 
@@ -69,7 +69,8 @@ fn branching_a_run_reseeds_the_network_and_disks() {
         ..scenario.plan(Seed(0), None).expect("the scenario should yield a plan")
     };
     let future = |seed| {
-        traffic(&scenario.branch(&idle, &[], Branch { at: Time(SECOND), seed: Seed(seed), pace: 1.0 }), 1).1
+        let plan = scenario.branch(&idle, &[], Branch { at: Time(SECOND), seed: Seed(seed), pace: 1.0 });
+        traffic(&RunSpec::from(&plan), 1).1
     };
     assert!(future(1) == future(1) && future(1) != future(2));
 }
@@ -113,6 +114,8 @@ fn guided_search_obeys_configured_fault_kinds_durations_and_overlap() {
             r#"swarm.kinds=["kill", "loss"]"#,
             r#"swarm.for={ min = "100ms", max = "400ms" }"#,
             "swarm.at-once=1",
+            "swarm.more-kinds=[]",
+            "fault=[]",
         ],
     );
     let (mut deepest, mut faults) = (0, 0);
@@ -179,7 +182,7 @@ fn only_runs_with_a_planted_bug_reach_states_rated_closest_to_failure() {
 
 #[test]
 fn guided_search_finds_unstable_leadership_under_a_long_partition() {
-    let scenario = swarm("raft", &[]);
+    let scenario = swarm("raft", &["fault=[]"]);
     let is_siege = |plan: &Plan, verdict: &Verdict| {
         let last: Vec<Kind> = plan
             .faults

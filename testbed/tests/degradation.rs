@@ -18,6 +18,9 @@ mix = { put = 1.0 }
 time = "3s"
 "#;
 
+const SHORT_LOG: &str = "cluster.options={ snapshot-entries = 20, keep-entries = 0 }";
+const OUTAGE: &str = r#"fault=[{ kind = "crash", at = "1s", target = "@follower", restart-after = "1s" }]"#;
+
 fn calm(set: &[&str], bug: Option<Bug>) -> RunResult {
     let set = Vec::from_iter(set.iter().map(ToString::to_string));
     let scenario = Scenario::parse("calm.toml", CALM, &set).unwrap_or_else(|error| panic!("{error}"));
@@ -70,7 +73,8 @@ fn quorum_does_not_hide_a_stuck_follower() {
 #[test]
 fn journal_that_is_never_purged_exceeds_the_space() {
     let set = [
-        "cluster.options={ snapshot-entries = 20, keep-entries = 0 }",
+        "cluster.engine=log",
+        SHORT_LOG,
         "engine={ journal = \"1KiB\", memtable = \"2KiB\", flush-every = 8 }",
         "workload=[{ rate = 400.0, keys = 2, value-size = \"100B\", mix = { put = 1.0 } }]",
         "check.liveness={ after-heal = \"1s\", operations = 1, space = \"100KiB\" }",
@@ -85,7 +89,7 @@ fn journal_that_is_never_purged_exceeds_the_space() {
 
 #[test]
 fn wrong_snapshot_is_reported_with_a_key() {
-    let set = ["cluster.options={ snapshot-entries = 20, keep-entries = 0 }", OUTAGE];
+    let set = [SHORT_LOG, OUTAGE];
     let verdict = calm(&set, Some(Bug::SnapshotIncomplete)).report.verdict;
     assert!(
         matches!(&verdict, Verdict::Violation(found) if found.message.contains("lacks the key `")),
@@ -93,12 +97,10 @@ fn wrong_snapshot_is_reported_with_a_key() {
     );
 }
 
-const OUTAGE: &str = r#"fault=[{ kind = "crash", at = "1s", target = "@follower", restart-after = "1s" }]"#;
-
 #[test]
 fn small_chunks_split_a_snapshot_into_more_messages() {
     let messages = |chunk| {
-        let set = ["cluster.options={ snapshot-entries = 20, keep-entries = 0 }", OUTAGE, chunk];
+        let set = [SHORT_LOG, OUTAGE, chunk];
         let RunResult { report, .. } = calm(&set, None);
         assert!(report.verdict == Verdict::Ok && report.seen.snapshots_installed > 0, "{}", report.verdict);
         report.seen.peer_messages
@@ -117,9 +119,13 @@ fn service_of_real_servers_has_its_own_commands_and_passes() {
 }
 
 #[test]
-fn time_for_each_entry_delays_the_answers() {
-    let latency = |set| calm(&[set], None).measurements.value("latency-p50-ms").expect("the measure exists");
-    assert!(latency("cpu.per-entry=3ms") >= latency("cpu.per-entry=0s") + 3.0);
+fn time_for_each_entry_limits_the_throughput() {
+    let answered = |set| calm(&[set], None).report.operations.answered;
+    assert!(answered("cpu.per-entry=0s") > 500);
+    assert!(
+        (200..=300).contains(&answered("cpu.per-entry=10ms")),
+        "3 s should suffice for at most 300 entries"
+    );
 }
 
 #[test]

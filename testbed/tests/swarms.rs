@@ -191,7 +191,13 @@ fn diverged_replica_states_and_unstable_leadership_are_reported() {
 #[test]
 fn overriding_the_cluster_size_disables_cost_limits() {
     let budgets = |set| {
-        swarm("raft", set).plan(Seed(0), None).expect("the scenario should yield a plan").expectations.len()
+        swarm("raft", set)
+            .plan(Seed(0), None)
+            .expect("the scenario should yield a plan")
+            .expectations
+            .iter()
+            .filter(|it| it.name.starts_with("cost"))
+            .count()
     };
     assert_eq!(
         [budgets(&[]), budgets(&["cluster.nodes=9"]), budgets(&["cluster.nodes=9", "check.cost.bytes=5"])],
