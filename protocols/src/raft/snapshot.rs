@@ -96,10 +96,12 @@ impl Raft {
         // caught up.
         let RoleState::Leader(leading) = &mut self.role else { return };
         let Some(slot) = leading.slot_of(to) else { return };
-        let ReplicationMode::Snapshot(transfer) = &mut leading.peers[slot].mode else { return };
-        if chunk.snapshot.index < start {
-            // The log has been compacted beyond this snapshot, so the follower could not catch up from it. Start again
-            // with a newer snapshot.
+        let peer = &mut leading.peers[slot];
+        let ReplicationMode::Snapshot(transfer) = &mut peer.mode else { return };
+        let is_too_old = |start: &Index| chunk.snapshot.index < *start && *start <= self.applied;
+        if chunk.snapshot.index < start || peer.lacks.as_ref().is_some_and(is_too_old) {
+            // This log, or that of a former witness, starts beyond the snapshot. The follower could not catch up from
+            // it, so start again with a newer one.
             (transfer.snapshot, transfer.offset, transfer.end) = (None, 0, None);
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }

@@ -47,16 +47,16 @@ impl Zab {
     pub(super) fn on_cepoch(&mut self, from: NodeId, accepted: Epoch, fx: &mut Effects<Self>) {
         let is_stale = bugs::is_stale_epoch(self, self.accepted < accepted);
         match &mut self.role {
-            // The sender has promised a later epoch to a leader that found no quorum. It could never follow this epoch,
-            // so the leader makes way for a later one.
-            RoleState::Leading(leading) if is_stale && leading.stage > LeaderStage::Connecting => {
-                self.abandon(NextRole::Look, fx);
-            }
             RoleState::Leading(leading) => {
                 leading.learners.insert(from, Learner::new(accepted, !self.group.votes(from)));
                 // The learner has reconnected. It rejected its pending reads when the old connection closed, so the
                 // leader drops them too.
                 leading.reads.forget(from);
+                // The learner has promised a later epoch to a leader that found no quorum. It could never follow this
+                // epoch, so the leader makes way for a later one.
+                if is_stale && leading.stage > LeaderStage::Connecting {
+                    return self.abandon(NextRole::Look, fx);
+                }
                 // The epoch is already chosen. Send it to the late learner once the leader's own epoch record is
                 // durable.
                 if leading.stage > LeaderStage::Connecting {

@@ -73,6 +73,8 @@ pub struct Records {
     by_client: Vec<Vec<OpId>>,
     /// Whether a read of all keys that began in the quiet tail has ended; `None` if none has begun.
     pub audit_finished: Option<bool>,
+    /// The client of that read.
+    pub audit_client: Option<ClientId>,
     /// The first violation that a client observed.
     pub(crate) finding: Option<Finding>,
     /// The return of the operation that failed the check of the whole history.
@@ -165,6 +167,7 @@ impl Records {
             invoked: Vec::new(),
             by_client: Vec::new(),
             audit_finished: None,
+            audit_client: None,
             finding: None,
             violated_at: None,
             recorder: recorder.with(|_| AssertUnwindSafe(SendWrapper::new(recorder.clone()))),
@@ -360,6 +363,13 @@ impl Records {
         blame.keys = keys;
         self.recorder().with(|timeline| timeline.blame(blame));
         self.finding.get_or_insert(finding);
+    }
+
+    /// Notes that an overloaded server has refused a client. The read of all keys may then be late without any lock.
+    pub fn shed(&mut self, client: ClientId) {
+        if self.audit_client == Some(client) {
+            self.audit_finished.take_if(|is_finished| !*is_finished);
+        }
     }
 
     /// Records open transactions as unknown at the end of the run, since others may have read their writes.

@@ -308,7 +308,7 @@ section! {
         "per-message" per_message: RandomizableField<Duration> = "0s",
         /// CPU time per KiB sent or received.
         "per-kib" per_kib: RandomizableField<Duration> = "0s",
-        /// Time to apply a log entry or serve a read. The server handles messages meanwhile, so applying can lag.
+        /// Time that applying pauses after each entry or read. The server handles messages meanwhile, so applying can lag.
         "per-entry" per_entry: RandomizableField<Duration> = "0s",
     }
 

@@ -159,7 +159,12 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
                 };
                 match (from, &response.result) {
                     (Address::Node(server), Ok(_)) => self.minority.answered(server, client, response.seq),
-                    (Address::Node(server), Err(reason)) => self.tail.refused(server, *reason),
+                    (Address::Node(server), Err(reason)) => {
+                        self.tail.refused(server, *reason);
+                        if *reason == contract::Rejection::Overloaded {
+                            self.records.borrow_mut().shed(client);
+                        }
+                    }
                     (Address::Client(_), _) => {}
                 }
                 self.clients[client.slot()].on_response(from, response);

@@ -58,6 +58,7 @@ impl MaintenanceTask {
         records: &SharedRecords,
     ) -> Rc<ClusterLink> {
         let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);
+        let id = me.0;
         let client = StoreClient::open(me, spec, store, spec.workloads[0].retry_after, records);
         let (database, link, quiet_from) =
             (client.database.clone(), Rc::clone(&client.link), spec.quiet_from);
@@ -70,7 +71,10 @@ impl MaintenanceTask {
                 let lifetime = lifetime_of_transactions(spec);
                 database.spawn(collect::run(client, every, lifetime, quiet_from, draws("collector", 1)));
             }
-            Self::Audit(begins) => database.spawn(audit(client, begins)),
+            Self::Audit(begins) => {
+                records.borrow_mut().audit_client = Some(id);
+                database.spawn(audit(client, begins));
+            }
         }
         link
     }
