@@ -147,7 +147,7 @@ impl<R: Replica> Watch<R> {
         Self { recorder: observe::of_events(recorder), coverage, ..self }
     }
 
-    /// Adds the checks of the [audit](crate::audit) that a spec names. A placed group has none.
+    /// Adds the checks of the [audit] that a spec names. A placed group has none.
     #[must_use]
     pub fn audited(self, spec: &RunSpec, profile: &Profile<R::Timer>) -> Self {
         let audit = Audit::new(&spec.checks.monitors, profile, spec.world.nodes.into(), spec.founders());
