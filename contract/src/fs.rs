@@ -121,6 +121,14 @@ pub trait Fs: Clone + 'static {
 
     /// Opens a file. Its directory must exist.
     async fn open(&self, path: &str, mode: OpenMode) -> Result<Self::File, FsError>;
+    /// Creates an empty file that is to be renamed. A leftover of that name is unlinked, not truncated: a power loss can
+    /// keep half of a rename, and the leftover is then a second name of the file in use.
+    async fn create_temporary(&self, path: &str) -> Result<Self::File, FsError> {
+        if self.exists(path).await? {
+            self.remove(path).await?;
+        }
+        self.open(path, OpenMode::Truncate).await
+    }
     /// Whether a file or directory of this name exists.
     async fn exists(&self, path: &str) -> Result<bool, FsError>;
     /// Creates a directory and its parents. No error if it exists.

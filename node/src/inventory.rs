@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use contract::{Bugs, File, Fs, FsError, OpenMode};
+use contract::{Bugs, File, Fs, FsError};
 
 use crate::shared::JOURNAL_DIR;
 use crate::{bugs, snapshot};
@@ -102,7 +102,7 @@ pub(crate) fn parent(path: &str) -> &str {
 /// If the file system fails.
 pub async fn replace_file<F: Fs>(fs: &F, name: &str, content: Vec<u8>) -> Result<F::File, FsError> {
     let new = format!("{name}.new");
-    let file = fs.open(&new, OpenMode::Truncate).await?;
+    let file = fs.create_temporary(&new).await?;
     file.write_at(0, content).await.0?;
     file.sync_data().await?;
     fs.rename(&new, name).await?;

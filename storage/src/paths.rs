@@ -87,7 +87,7 @@ pub(crate) async fn rewrite<F: Fs>(fs: &F, path: &str, content: &[u8]) -> Result
         "a file rewrite must have non-empty content and must not target a temporary file"
     );
     let fresh = format!("{path}{NEW}");
-    let file = fs.open(&fresh, OpenMode::Truncate).await?;
+    let file = fs.create_temporary(&fresh).await?;
     file.write_at(0, content.to_vec()).await.0?;
     file.sync_data().await?;
     fs.rename(&fresh, path).await?;

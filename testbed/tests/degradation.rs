@@ -51,6 +51,17 @@ fn each_check_of_the_audit_sees_a_bug_before_it_does_harm() {
 }
 
 #[test]
+fn promise_that_is_never_written_is_seen_without_a_fault() {
+    let set = ["cluster.protocol=multi-paxos", "check.audit=true"];
+    assert_eq!(calm(&set, None).report.verdict, Verdict::Ok);
+    let verdict = calm(&set, Some(Bug::PromiseForgotten)).report.verdict;
+    assert!(
+        matches!(&verdict, Verdict::Violation(found) if found.message.contains("before its epoch")),
+        "{verdict}"
+    );
+}
+
+#[test]
 fn answered_reads_do_not_hide_refused_writes() {
     let SavedRun { mut spec, .. } = saved_run("uncommitted-bytes-leak");
     let found = finding(&spec).expect("the replay should fail");

@@ -114,7 +114,7 @@ pub(super) struct StoreBuilder<F: Fs> {
 impl<F: Fs> StoreBuilder<F> {
     pub(super) async fn begin(fs: &F, dir: &str, header: &StoreHeader) -> Result<Self, EngineError> {
         let path = format!("{dir}/data.new");
-        let file = fs.open(&path, OpenMode::Truncate).await?;
+        let file = fs.create_temporary(&path).await?;
         let len = u64::from(header.pages()) * header.page_bytes() as u64;
         file.allocate(len).await?;
         Ok(Self { file: DataFile::new(path, file, len) })

@@ -212,7 +212,7 @@ async fn switch_current<F: Fs>(fs: &F, dir: &str, number: u64, bugs: Bugs) -> Re
     content.extend_from_slice(&number.to_le_bytes());
     let checksum = crc32c::crc32c(&content);
     content.extend_from_slice(&checksum.to_le_bytes());
-    let file = fs.open(&next, OpenMode::Truncate).await?;
+    let file = fs.create_temporary(&next).await?;
     file.write_at(0, content).await.0?;
     file.sync_data().await?;
     fs.rename(&next, &current_path(dir)).await?;

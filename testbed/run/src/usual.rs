@@ -18,6 +18,8 @@ const TOLERATED: f64 = 1.3;
 const SOUGHT: f64 = 4.0;
 /// The logarithm of the likelihood ratio that proves a shift. A false alarm has a chance below one in a million.
 const PROOF: f64 = 14.0;
+/// From this logarithm on, a shift is worth further runs.
+const SUSPICION: f64 = 3.0;
 /// Nearer to 1, the estimate of a share says little about its odds.
 const SHARE_MAX: f64 = 0.95;
 /// A rarer claim is not learnt, because a sweep would need thousands of runs to miss it.
@@ -41,10 +43,12 @@ const COSTS: &[&str] = &[
     "aborted / invoked",
     "conflicts / invoked",
     "locks-resolved / invoked",
+    "locks-resolved / locks-met",
+    "aborted / locks-met",
     "misdirected / invoked",
     "leaders-apart",
 ];
-/// The measures whose decline is bad. Fewer conflicts or write skews show a system that aborts or locks too eagerly.
+/// The measures whose decline is bad. Fewer write skews show a system that locks too eagerly.
 const WORK: &[&str] = &[
     "answered / offered",
     "transfers",
@@ -52,7 +56,6 @@ const WORK: &[&str] = &[
     "regions-moved",
     "regions-split",
     "collections",
-    "conflicts / invoked",
     "write-skews",
 ];
 
@@ -132,6 +135,13 @@ impl UsualTally {
         self.held.iter_mut().zip(holds).for_each(|(held, holds)| *held += u64::from(*holds));
     }
 
+    /// Whether a claim has held in so few runs that further runs may prove a shift.
+    pub fn is_suspicious(&self, claims: &[UsualClaim]) -> bool {
+        let mut evidence =
+            claims.iter().zip(&self.held).map(|(claim, held)| claim.evidence(*held, self.runs));
+        evidence.any(|evidence| (SUSPICION..PROOF).contains(&evidence))
+    }
+
     /// The claims that have held in clearly fewer runs than usual.
     pub fn shifts<'a>(&'a self, claims: &'a [UsualClaim]) -> impl Iterator<Item = Shift> + 'a {
         let all = claims.iter().zip(&self.held);
@@ -185,6 +195,18 @@ mod tests {
         assert_eq!([1, 2].map(runs_until_alarm), [None, None]);
         assert!(runs_until_alarm(5).is_some_and(|runs| (50..150).contains(&runs)));
         assert!(runs_until_alarm(u64::MAX).is_some_and(|runs| runs < 50));
+    }
+
+    #[test]
+    fn suspicion_precedes_the_alarm_and_ends_with_it() {
+        let (claims, mut tally) =
+            ([UsualClaim::new(claim(("elections", "<="), 2.0), 0.5)], UsualTally::default());
+        let mut states = Vec::from_iter((0..50).map(|_| {
+            tally.add(&[false]);
+            (tally.is_suspicious(&claims), tally.shifts(&claims).count())
+        }));
+        states.dedup();
+        assert_eq!(states, [(false, 0), (true, 0), (false, 1)]);
     }
 
     #[test]

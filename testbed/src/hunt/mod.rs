@@ -195,6 +195,10 @@ impl<'a> Hunt<'a> {
         }
         self.corpus.weigh();
         self.lengths = self.budget.next_round((self.trials / 8).clamp(ROUND.start, ROUND.end));
+        // Only whole runs can prove or refute a shift. The budget repays the branches afterwards.
+        if self.usual.is_suspicious(self.scenario.usual()) {
+            self.lengths.fill(TrialLength::Whole);
+        }
     }
 
     /// The scenario's [usual claims](Scenario::usual) that have held in clearly fewer of the whole runs.

@@ -390,7 +390,8 @@ impl Scenario {
         let known = config::SUBMISSIONS.iter().find(|(name, _)| *name == disk.submission.text);
         config.submission = known.expect("`disk.submission` was validated during parsing").1;
         if let Some(given) = &disk.persistence {
-            let known = config::PERSISTENCES.iter().find(|(name, _)| *name == given.text);
+            let drawn = choices.make("disk.persistence", given);
+            let known = config::PERSISTENCES.iter().find(|(name, _)| *name == drawn.text);
             config.persistence = known.expect("the persistence mode was validated during parsing").1;
         } else if self.commands().is_some() {
             // Most programs for Linux are written and tested on this file system.

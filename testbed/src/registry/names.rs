@@ -90,7 +90,7 @@ pub const MONITORS: &[Named] = &[
     },
     Named {
         name: AuditCheck::LeasesDisjoint.name(),
-        about: "no node holds a lease once a later leader exists",
+        about: "no node holds a lease once a later leader has committed",
     },
     Named {
         name: AuditCheck::ReadsConfirmed.name(),

@@ -86,6 +86,10 @@ impl DrawnNames for Compressions {
     const TITLE: &'static str = "Compression";
 }
 
+impl DrawnNames for Persistences {
+    const TITLE: &'static str = "Persistence";
+}
+
 impl DrawnNames for Services {
     const TITLE: &'static str = "Service";
 }

@@ -278,7 +278,7 @@ section! {
         /// Latency of a flush that includes metadata.
         "flush-metadata" flush_metadata: Option<WithSpan<Latency>>,
         /// Which unflushed changes may survive power loss. By default the profile's value, and `ext4-ordered` for commands.
-        "persistence" persistence: Option<ValidatedName<Persistences>>,
+        "persistence" persistence: Option<RandomizableField<ValidatedName<Persistences>>>,
         /// The device's atomic write size. It is a power of two, at most 4KiB. Below 512B, a power loss tears sectors.
         /// By default the profile's value.
         "torn-unit" torn_unit: Option<WithSpan<RandomizableField<ByteSize>>>,

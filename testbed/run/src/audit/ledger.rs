@@ -39,6 +39,8 @@ pub(super) struct Ledger<R: Replica> {
     pending: VecDeque<PendingWrite>,
     durable: Token,
     durable_epoch: Epoch,
+    /// The replica's epoch at its latest write of any kind, or at its start.
+    written_epoch: Epoch,
     /// The latest snapshot that was to be installed. It may replace the log without a record.
     installed: Option<Mark>,
 }
@@ -53,6 +55,7 @@ impl<R: Replica> Ledger<R> {
             pending: VecDeque::new(),
             durable: RECOVERED,
             durable_epoch: Epoch::ZERO,
+            written_epoch: Epoch::ZERO,
             installed: None,
         }
     }
@@ -76,7 +79,7 @@ impl<R: Replica> Ledger<R> {
         let before = std::mem::replace(self, Self::new(self.shape));
         records.iter().for_each(|record| _ = self.write(record, RECOVERED));
         self.truncate(view.last.index);
-        self.durable_epoch = before.durable_epoch;
+        (self.durable_epoch, self.written_epoch) = (before.durable_epoch, view.epoch);
         if view.epoch < before.durable_epoch {
             return Err(format!(
                 "{node} restarted in {}, although {} was durable",
@@ -97,6 +100,9 @@ impl<R: Replica> Ledger<R> {
 
     /// Follows the writes of one event, and checks its messages.
     pub(super) fn stepped(&mut self, node: NodeId, view: &View, effects: &[Effect<R>]) -> Result<(), Broken> {
+        if effects.iter().any(|effect| matches!(effect, Effect::Persist { .. } | Effect::Install { .. })) {
+            self.written_epoch = view.epoch;
+        }
         let mut checked = Ok(());
         for effect in effects {
             match effect {
@@ -108,7 +114,9 @@ impl<R: Replica> Ledger<R> {
                 }
                 Effect::Install { snapshot, .. } => self.installed = Some(*snapshot),
                 Effect::Send { to, message, after } => {
-                    if let Some(what) = R::acknowledgement(message).and_then(|it| self.volatile(it, *after)) {
+                    if let Some(what) =
+                        R::acknowledgement(message).and_then(|it| self.volatile(it, *after, view.epoch))
+                    {
                         checked = Err(format!("{node} sent `{message}` to {to} before {what} was durable"));
                     }
                 }
@@ -120,11 +128,19 @@ impl<R: Replica> Ledger<R> {
     }
 
     /// Describes the acknowledged state if it is not durable once the write `after` is.
-    fn volatile(&self, acknowledgement: Acknowledgement, after: Option<Token>) -> Option<String> {
+    fn volatile(
+        &self,
+        acknowledgement: Acknowledgement,
+        after: Option<Token>,
+        epoch: Epoch,
+    ) -> Option<String> {
         let durable = after.map_or(self.durable, |after| after.max(self.durable));
         if let Acknowledgement::Entry(index) = acknowledgement {
             let entry = self.get(index).filter(|entry| entry.token > durable)?;
             return Some(format!("its entry {}", entry.mark));
+        }
+        if epoch > self.written_epoch {
+            return Some(format!("its epoch {epoch}"));
         }
         let (record, _) = self.hard_state.as_ref().filter(|(_, token)| *token > durable)?;
         Some(format!("its record `{}`", R::describe(record)))

@@ -26,7 +26,7 @@ pub enum AuditCheck {
     CommittedOnQuorum,
     /// The voters in force are those of the log.
     MembershipOfLog,
-    /// No node holds a lease once a later leader exists.
+    /// No node holds a lease once a later leader has committed.
     LeasesDisjoint,
     /// A quorum has confirmed each read since it arrived, unless a lease covers it.
     ReadsConfirmed,

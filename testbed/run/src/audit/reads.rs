@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use contract::{Effect, Epoch, Membership, NodeId, Replica, RequestId, Role, View};
+use contract::{Effect, Epoch, Index, Membership, NodeId, Replica, RequestId, Role, View};
 
 use crate::monitor::Broken;
 
@@ -29,7 +29,9 @@ struct NodeContacts {
 pub(super) struct ReadAudit {
     now: Tick,
     nodes: Vec<NodeContacts>,
-    /// The highest epoch that has had a leader, and that leader.
+    /// The highest commit index that any replica has had.
+    commit: Index,
+    /// The highest epoch in which a leader has raised that index, and that leader.
     led: Option<(Epoch, NodeId)>,
 }
 
@@ -38,7 +40,7 @@ impl ReadAudit {
         let (reads, membership, has_input) = Default::default();
         let contacts =
             NodeContacts { heard: vec![0; nodes], echoed: vec![0; nodes], reads, membership, has_input };
-        Self { now: 0, nodes: vec![contacts; nodes], led: None }
+        Self { now: 0, nodes: vec![contacts; nodes], commit: Index::ZERO, led: None }
     }
 
     pub(super) fn started(&mut self, node: NodeId) {
@@ -69,13 +71,15 @@ impl ReadAudit {
         replica: &impl Replica,
         view: &View,
     ) -> Result<(), Broken> {
-        if view.role == Role::Leader {
+        // An election alone does no harm. In Multi-Paxos, an outdated membership can elect a leader that decides nothing.
+        if view.role == Role::Leader && view.commit > self.commit {
             self.led = self.led.max(Some((view.epoch, node)));
         }
+        self.commit = self.commit.max(view.commit);
         let has_input = std::mem::take(&mut self.nodes[node.slot()].has_input);
         match self.led {
             Some((epoch, leader)) if epoch > view.epoch && has_input && replica.holds_lease() => Err(
-                format!("{node} holds a lease in {}, although {leader} was elected in {epoch}", view.epoch),
+                format!("{node} holds a lease in {}, although {leader} has committed in {epoch}", view.epoch),
             ),
             _ => Ok(()),
         }

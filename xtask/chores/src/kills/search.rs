@@ -34,7 +34,7 @@ impl Target {
     pub(super) fn parse(line: &str) -> Option<Self> {
         let (bug, places) = line.split_once(':')?.0.split_once(' ')?;
         let swarm = match places.trim() {
-            // Of all transactional workloads, only those in SQL delete keys.
+            // The bug needs a deleted key, and `percolator/swarm` deletes none.
             _ if bug == "deletion-passed-over" => SQL_SWARM,
             "multi-paxos" | "paxos, multi-paxos" => "multi-paxos/swarm",
             "zab" => "zab/swarm",
