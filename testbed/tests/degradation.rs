@@ -82,6 +82,21 @@ fn quorum_does_not_hide_a_stuck_follower() {
 }
 
 #[test]
+fn abandoned_lock_that_never_expires_blocks_the_read_of_all_keys() {
+    let verdict = |lock_ttl: &str| {
+        let set = [
+            &format!("transactions={{ shards = 1, leave = 0.5, lock-ttl = \"{lock_ttl}\" }}"),
+            "workload=[{ kind = \"list-append\", rate = 50.0, keys = 100 }]",
+            "check.liveness={ after-heal = \"2s\", operations = 1 }",
+        ];
+        calm(&set, None).report.verdict
+    };
+    assert_eq!(verdict("50ms"), Verdict::Ok);
+    let blocked = verdict("1h");
+    assert!(matches!(&blocked, Verdict::Violation(found) if found.check == "locks"), "{blocked}");
+}
+
+#[test]
 fn journal_that_is_never_purged_exceeds_the_space() {
     let set = [
         "cluster.engine=log",

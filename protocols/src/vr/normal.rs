@@ -158,13 +158,11 @@ impl Vr {
         if from != self.group.primary(view) {
             return self.record_violation(Law::OnePrimary);
         }
-        // The view started without this replica, which needs the view's log before it accepts entries (§5.2).
-        if lags {
-            return self.catch_up(from, view, fx);
-        }
+        // A lagging replica waits too. Its checkpoint may take longer than the timeout, and the primary is alive.
         self.arm_view_change_timer(fx);
-        // Backups accept entries in op-number order, so fetch the missing ones first (§4.1).
-        if prev > self.log.last().index {
+        // If the view started without this replica, it needs the view's log (§5.2). Backups accept entries in op-number
+        // order, so they fetch missing ones first (§4.1).
+        if lags || prev > self.log.last().index {
             return self.catch_up(from, view, fx);
         }
         for entry in entries {

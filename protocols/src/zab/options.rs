@@ -28,7 +28,8 @@ pub struct Options {
     /// Wait for a better vote after a quorum agrees. There is no wait if all voters agree.
     #[serde(with = "duration")]
     pub finalize_wait: Duration,
-    /// Highest zxid counter in an epoch. A leader that exhausts the counter steps down to force a new epoch.
+    /// Highest zxid counter in an epoch. A leader that exhausts the counter steps down to force a new epoch. That restarts
+    /// each transfer of a snapshot, so an epoch must last longer than one.
     pub max_counter: u64,
     /// Maximum proposals waiting to commit. Further proposals are refused.
     pub max_outstanding: u64,
@@ -102,7 +103,7 @@ impl ProtocolOptions for Options {
         ("notification-interval", r#"["50ms", "100ms"]"#),
         ("max-notification-interval", r#"["200ms", "400ms"]"#),
         ("finalize-wait", r#"["1ms", "100ms"]"#),
-        ("max-counter", "[30, 100]"),
+        ("max-counter", "[100, 300]"),
         ("max-outstanding", "[2, 16]"),
         ("max-diff-entries", "[1, 4]"),
         ("keep-entries", "[0, 1, 10]"),

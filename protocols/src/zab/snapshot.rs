@@ -58,6 +58,10 @@ impl Zab {
         let RoleState::Leading(leading) = &mut self.role else { return };
         let Some(learner) = leading.learners.get_mut(&to) else { return };
         let LearnerState::Receiving(transfer) = &mut learner.state else { return };
+        // A read for an earlier connection may have completed the transfer. The learner is then installing.
+        if transfer.complete {
+            return;
+        }
         if chunk.snapshot.index < start.index {
             // The log has been compacted beyond this snapshot, so the learner could not catch up from it. Ask the host
             // for a newer snapshot.

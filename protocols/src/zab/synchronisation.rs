@@ -33,11 +33,15 @@ impl Zab {
         self.send_history(node, agreed, fx);
     }
 
-    /// Sends the transactions after `after`, then NEWLEADER. An observer gets only committed transactions.
+    /// Sends the transactions after `after`, then NEWLEADER. Of this epoch's transactions, an observer gets only the
+    /// committed ones.
     pub(super) fn send_history(&mut self, node: NodeId, after: Mark, fx: &mut Effects<Self>) {
         tracing::debug!(target: "zab", to = %node, %after, "sends its history");
         let observes = self.learner_mut(node).observes;
-        let end = if observes { self.commit.max(after.index) } else { self.log.last().index };
+        // NEWLEADER raises an observer's `currentEpoch` too, and by its own log it may be a voter. Without the epoch's
+        // initial history, it could then win an election against servers that hold committed transactions.
+        let initial = self.leading().first.prev();
+        let end = if observes { self.commit.max(after.index).max(initial) } else { self.log.last().index };
         let last = self.log.mark_at(end);
         let limit = self.cluster.options.max_diff_entries as u64;
         let mut prev = after;

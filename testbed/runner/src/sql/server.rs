@@ -40,7 +40,8 @@ impl SqlServer {
         let draws = |purpose| Keys::new(spec.seed).stream(Purpose::new(purpose), number.into());
         let plain: Env = Rc::<dyn StreamEnv>::clone(&env);
         let (transport, link) = ServerTransport::new(&plain, number, draws("sql timers"), spec, records);
-        let database = StoreClient::over(link, (plain, draws("sql pauses")), spec, store, records).database;
+        let database =
+            StoreClient::over(link, (plain, draws("sql pauses")), spec, store, records, |link| link).database;
         let mut settings = Settings::default();
         settings.timeout = lifetime_of_transactions(spec);
         Self { env, transport, database, settings, streams: RefCell::default() }

@@ -31,7 +31,7 @@ pub(crate) fn start(
 ) -> Rc<ClusterLink> {
     let stream = |purpose| Keys::new(spec.seed).stream(Purpose::new(purpose), u64::from(me.0));
     let StoreClient { database, link, records, .. } =
-        StoreClient::open((me, env), spec, store, workload.retry_after, records);
+        StoreClient::open((me, env), spec, store, workload.retry_after, records, |link| link);
     let client = TransactionClient {
         me,
         database: database.clone(),

@@ -14,7 +14,7 @@
 //!
 //! `store.rs` gives the library its environment. Clients (`client.rs`) record transactions beside operations
 //! (`run::records`), and the run passes them to `checker::isolation`. Account totals, the order of timestamps and
-//! leftover locks are checked separately.
+//! leftover locks (`audit.rs`) are checked separately.
 //!
 //! # Maintenance
 //!
@@ -34,6 +34,7 @@
 //!
 //! `bugs.rs` holds the planted bugs of operators.
 
+mod audit;
 mod balance;
 mod bugs;
 pub(crate) mod client;

@@ -3,14 +3,15 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{ClientId, Time};
+use contract::ClientId;
 use run::RunSpec;
 use run::plan::TransactionPlan;
 use run::records::SharedRecords;
 use run::spec::PlacementSpec;
 use sim::rng::{Keys, Purpose};
-use transaction::{ClusterLink, Order, Span};
+use transaction::ClusterLink;
 
+use super::audit::{self, AuditSchedule};
 use super::collect;
 use super::mover::{self, RegionMovePolicy};
 use super::store::{StoreClient, StoreMetadata, lifetime_of_transactions};
@@ -27,8 +28,8 @@ pub(crate) enum MaintenanceTask {
     Split(PlacementSpec),
     /// Collects garbage.
     Collect(Duration),
-    /// Reads all keys, starting at this time.
-    Audit(Time),
+    /// Reads all keys.
+    Audit(AuditSchedule),
 }
 
 /// The maintenance tasks of a spec's database.
@@ -42,7 +43,7 @@ pub(crate) fn maintenance_tasks(spec: &RunSpec) -> Vec<MaintenanceTask> {
     let audit = spec
         .checks
         .liveness
-        .map(|liveness| MaintenanceTask::Audit(spec.quiet_from + liveness.after_heal / 2));
+        .map(|liveness| MaintenanceTask::Audit(AuditSchedule::new(spec.quiet_from, liveness.after_heal)));
     let others = [balancer, collect_every.map(MaintenanceTask::Collect), audit];
     let splitters = (1..=MOVERS).map(|_| spec.placement.map(MaintenanceTask::Split));
     (1..=MOVERS).map(mover).chain(splitters).chain(others).flatten().collect()
@@ -58,8 +59,12 @@ impl MaintenanceTask {
         records: &SharedRecords,
     ) -> Rc<ClusterLink> {
         let draws = |name, number| Keys::new(spec.seed).stream(Purpose::new(name), number);
-        let id = me.0;
-        let client = StoreClient::open(me, spec, store, spec.workloads[0].retry_after, records);
+        let (id, env) = (me.0, Rc::clone(&me.1));
+        let watch = |link| match self {
+            Self::Audit(schedule) => schedule.watch(link, env, Rc::clone(records)),
+            _ => link,
+        };
+        let client = StoreClient::open(me, spec, store, spec.workloads[0].retry_after, records, watch);
         let (database, link, quiet_from) =
             (client.database.clone(), Rc::clone(&client.link), spec.quiet_from);
         match self {
@@ -71,24 +76,11 @@ impl MaintenanceTask {
                 let lifetime = lifetime_of_transactions(spec);
                 database.spawn(collect::run(client, every, lifetime, quiet_from, draws("collector", 1)));
             }
-            Self::Audit(begins) => {
+            Self::Audit(schedule) => {
                 records.borrow_mut().audit_client = Some(id);
-                database.spawn(audit(client, begins));
+                database.spawn(audit::run(client, schedule));
             }
         }
         link
     }
-}
-
-/// Reads all keys well after the faults end, to check that no lock blocks for ever.
-async fn audit(StoreClient { database, records, .. }: StoreClient, begins: Time) {
-    database.sleep(begins.since(database.now())).await;
-    records.borrow_mut().audit_finished = Some(false);
-    let mut transaction =
-        database.begin(Time::FAR).await.expect("a request without a deadline cannot time out");
-    transaction
-        .scan(&Span::all(), Order::Ascending, usize::MAX)
-        .await
-        .expect("a request without a deadline cannot time out");
-    records.borrow_mut().audit_finished = Some(true);
 }

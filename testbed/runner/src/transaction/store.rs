@@ -46,17 +46,18 @@ pub(crate) struct StoreClient {
 }
 
 impl StoreClient {
-    /// Opens the store, over a session of its own.
+    /// Opens the store, over a session of its own. `watch` may wrap the link through which the database asks.
     pub(crate) fn open(
         (me, env): (ClientId, Env),
         spec: &RunSpec,
         store: &Rc<StoreMetadata>,
         (least, most): (Duration, Duration),
         records: &SharedRecords,
+        watch: impl FnOnce(Rc<dyn Link>) -> Rc<dyn Link>,
     ) -> Self {
         let link = ClusterLink::new(me, SimTransport::new(&env, spec, records), least..=most);
         let draws = Keys::new(spec.seed).stream(Purpose::new("transaction link"), u64::from(me.0));
-        Self::over(link, (env, draws), spec, store, records)
+        Self::over(link, (env, draws), spec, store, records, watch)
     }
 
     /// Opens the store over a link. The draws are for its pauses.
@@ -66,13 +67,14 @@ impl StoreClient {
         spec: &RunSpec,
         store: &Rc<StoreMetadata>,
         records: &SharedRecords,
+        watch: impl FnOnce(Rc<dyn Link>) -> Rc<dyn Link>,
     ) -> Self {
         let (store, records) = (Rc::clone(store), Rc::clone(records));
         let world = Rc::new(SimEnvironment { env, draws: draws.into(), records: Rc::clone(&records) });
         let checked =
             OracleCheck { link: Rc::clone(&link), store: Rc::clone(&store), records: Rc::clone(&records) };
         let options = options(&store.layout, spec.bugs);
-        let database = Database::new(world, Rc::new(checked), store.layout.regions(), options);
+        let database = Database::new(world, watch(Rc::new(checked)), store.layout.regions(), options);
         Self { database, link, store, bugs: spec.bugs, records }
     }
 }
