@@ -355,6 +355,13 @@ impl<M> World<M> {
         state.endpoints[state.index(node.into()) as usize].is_up()
     }
 
+    /// Whether a node waits for a write or a flush that will fail. The fault that caused this may be over.
+    pub fn awaits_disk_error(&self, node: NodeId) -> bool {
+        let state = self.kernel().state.borrow();
+        let index = state.index(node.into());
+        state.requests.iter().any(|request| request.node == index && !request.abandoned && request.fails())
+    }
+
     /// How many bytes the files on a node's disk have, flushed or not.
     pub fn disk_bytes(&self, node: NodeId) -> u64 {
         let state = self.kernel().state.borrow();

@@ -385,6 +385,16 @@ pub(crate) struct DiskRequest {
 }
 
 impl DiskRequest {
+    /// Whether it is a write or a flush that will end with an error.
+    pub(crate) fn fails(&self) -> bool {
+        matches!(
+            self.work,
+            DiskOperation::Write { fate: WriteFate::Fails, .. }
+                | DiskOperation::Flush { fate: FlushFate::Fails(_), .. }
+                | DiskOperation::SyncDir { fate: FlushFate::Fails(_), .. }
+        )
+    }
+
     /// File, offset and bytes of a write that may reach the disk in parts if the power fails now.
     fn unfinished_write(&self) -> Option<(&SharedInode, u64, &[u8])> {
         match &self.work {

@@ -87,7 +87,7 @@ pub trait FaultTarget {
     fn leader(&self) -> Option<NodeId>;
     /// Whether a node is up.
     fn is_up(&self, node: NodeId) -> bool;
-    /// Whether a node is up and not recovering its in-memory state.
+    /// Whether a node is up, and is neither recovering its in-memory state nor about to lose it.
     fn remembers(&self, node: NodeId) -> bool;
     /// Whether a node is up, is still reading its log, and would not notice damage to it.
     fn is_loading_log(&self, _node: NodeId) -> bool {

@@ -314,7 +314,8 @@ impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
         let server = self.servers[node.slot()].as_ref();
         let Some(server) = server else { return false };
         let recovered = server.views().filter(|(_, view)| view.role != Role::Recovering);
-        recovered.count() == self.watches.all().len()
+        // A disk error stops the server, even if the request outlasts its fault.
+        recovered.count() == self.watches.all().len() && !self.world.awaits_disk_error(node)
     }
 
     fn stop(&self, node: NodeId) -> Option<Stop> {

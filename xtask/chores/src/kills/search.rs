@@ -1,5 +1,6 @@
 //! One search for one planted bug. It is a process of its own, as a user would run it.
 
+use std::fs;
 use std::io::{self, Read};
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -68,11 +69,36 @@ impl Target {
         child.stdout.take().expect("the child's stdout should be piped").read_to_end(&mut out)?;
         let ended = child.wait4()?;
         if !matches!(ended.status.code(), Some(0 | 1 | 3)) {
-            let errors = std::fs::read_to_string(errors)?;
+            let errors = fs::read_to_string(errors)?;
             return Err(io::Error::other(format!("seedbed {line}: {}\n{errors}", ended.status)));
         }
         let seconds = (ended.rusage.utime + ended.rusage.stime).as_secs_f64();
-        Ok(signature(&serde_json::from_slice(&out)?, method).map(|signature| Kill { signature, seconds }))
+        let Some(signature) = signature(&serde_json::from_slice(&out)?, method) else { return Ok(None) };
+        if fails_without_bug(program, folder.path())? {
+            eprintln!(
+                "warning: `{signature}` occurs without the bug too, and does not count: seedbed {line}"
+            );
+            return Ok(None);
+        }
+        Ok(Some(Kill { signature, seconds }))
+    }
+}
+
+/// Whether a search in this folder has saved a run that also fails on the correct code. A usual claim saves none.
+fn fails_without_bug(program: &Path, folder: &Path) -> io::Result<bool> {
+    let Some(saved) = fs::read_dir(folder.join("runs")).into_iter().flatten().next() else {
+        return Ok(false);
+    };
+    let (mut replay, correct): (Value, _) =
+        (serde_json::from_slice(&fs::read(saved?.path())?)?, folder.join("correct.json"));
+    // Replay format 2 has a plan, and format 3 a spec.
+    let run = if replay.get("spec").is_some() { "spec" } else { "plan" };
+    replay[run]["bugs"] = Value::Null;
+    fs::write(&correct, replay.to_string())?;
+    let replayed = Command::new(program).args(["replay", "--expect", "pass"]).arg(correct).output()?;
+    match replayed.status.code() {
+        Some(code @ (0 | 1 | 3)) => Ok(code == 1),
+        _ => Err(io::Error::other(String::from_utf8_lossy(&replayed.stderr))),
     }
 }
 
