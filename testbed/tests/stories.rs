@@ -61,7 +61,7 @@ fn story_points_at_the_vote_the_commit_or_the_read_that_broke_a_rule() {
 fn story_of_paxos_tells_its_phases() {
     assert_suspects(&[
         ("promise-forgotten", "n2 accepts slot 1 in ballot e1.n1, although it has promised e1.n3"),
-        ("promise-forgotten-paxos", "but writes nothing about k118"),
+        ("promise-forgotten-paxos", "but writes nothing about k74"),
         ("hole-skipped", "n3 commits a no-op"),
     ]);
     let phases =
