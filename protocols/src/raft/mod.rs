@@ -152,7 +152,7 @@ pub struct Raft {
     vote: Option<NodeId>,
     /// The term or vote has changed, and no write has been issued yet. Always false between events.
     unsaved: bool,
-    /// The in-flight write of the term and vote.
+    /// The in-flight write that acknowledgements wait for: of the term and vote, or of a witness's new log start.
     saving: Option<Token>,
     log: Log,
     commit: Index,

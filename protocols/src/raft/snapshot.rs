@@ -275,12 +275,17 @@ impl Raft {
     pub(super) fn persist_log_start(&mut self, record: fn(Start) -> Record, fx: &mut Effects<Self>) -> Token {
         let mark = self.log.start();
         let membership = Membership::clone(self.log.membership_at(mark.index));
-        let start = Start { mark, membership, served: self.durable.index >= mark.index };
+        let served = self.durable.index >= mark.index;
+        let start = Start { mark, membership, served };
         self.save(fx);
         // Write the term and vote again, because the purge below may remove the only record that holds them.
         let mut records = vec![Record::State { term: self.term, vote: self.vote }, record(start)];
         bugs::drop_hard_state(self, &mut records);
         let token = fx.persist(records);
+        if !served {
+            // A witness has no state that holds the dropped entries. So its acknowledgements must wait for this write.
+            self.saving = Some(token);
+        }
         // Purge only after the record of the log's new start has been written, so that recovery always finds that
         // record.
         fx.push(Effect::Purge { below: mark.index.next() });

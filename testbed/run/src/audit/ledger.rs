@@ -32,6 +32,10 @@ struct PendingWrite {
 pub(super) struct Ledger<R: Replica> {
     pub(super) shape: LogShape,
     entries: BTreeMap<Index, WrittenEntry>,
+    /// The last index that the service has received, in entries or in a snapshot.
+    served: Index,
+    /// The start of a chain that lies beyond the service's state, as on a witness, and the write that it depends on.
+    bare_start: Option<(Mark, Token)>,
     /// The entries that hold a membership.
     pub(super) memberships: BTreeMap<Index, Membership>,
     /// The latest hard state, and its first write. A compaction writes the same state again.
@@ -50,6 +54,8 @@ impl<R: Replica> Ledger<R> {
         Self {
             shape,
             entries: BTreeMap::new(),
+            served: Index::default(),
+            bare_start: None,
             memberships: BTreeMap::new(),
             hard_state: None,
             pending: VecDeque::new(),
@@ -77,6 +83,7 @@ impl<R: Replica> Ledger<R> {
         applied: Mark,
     ) -> Result<(), Broken> {
         let before = std::mem::replace(self, Self::new(self.shape));
+        self.served = applied.index;
         records.iter().for_each(|record| _ = self.write(record, RECOVERED));
         self.truncate(view.last.index);
         (self.durable_epoch, self.written_epoch) = (before.durable_epoch, view.epoch);
@@ -112,7 +119,12 @@ impl<R: Replica> Ledger<R> {
                     let epoch = if has_state { view.epoch } else { Epoch::ZERO };
                     self.pending.push_back(PendingWrite { token: *token, entries, epoch });
                 }
-                Effect::Install { snapshot, .. } => self.installed = Some(*snapshot),
+                Effect::Install { snapshot, .. } => {
+                    (self.installed, self.served) = (Some(*snapshot), snapshot.index)
+                }
+                Effect::Commit(entries) => {
+                    self.served = entries.last().map_or(self.served, |entry| entry.mark.index)
+                }
                 Effect::Send { to, message, after } => {
                     if let Some(what) =
                         R::acknowledgement(message).and_then(|it| self.volatile(it, *after, view.epoch))
@@ -136,6 +148,11 @@ impl<R: Replica> Ledger<R> {
     ) -> Option<String> {
         let durable = after.map_or(self.durable, |after| after.max(self.durable));
         if let Acknowledgement::Entry(index) = acknowledgement {
+            if let Some((start, _)) =
+                self.bare_start.filter(|(start, token)| start.index == index && *token > durable)
+            {
+                return Some(format!("its log start {start}"));
+            }
             let entry = self.get(index).filter(|entry| entry.token > durable)?;
             return Some(format!("its entry {}", entry.mark));
         }
@@ -158,6 +175,12 @@ impl<R: Replica> Ledger<R> {
             self.hard_state = Some((record.clone(), token));
         }
         if let Some(start) = record.log_start() {
+            let is_new = self.bare_start.is_none_or(|(earlier, _)| earlier != start);
+            if self.shape == LogShape::Chain && start.index > self.served && is_new {
+                // A restart finds the entry in its own record too, unless the replica has skipped it.
+                let written = self.get(start.index).filter(|entry| entry.mark == start);
+                self.bare_start = Some((start, written.map_or(token, |entry| entry.token)));
+            }
             self.entries = self.entries.split_off(&start.index.next());
             self.memberships = self.memberships.split_off(&start.index.next());
         }
