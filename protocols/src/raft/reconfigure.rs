@@ -23,6 +23,7 @@ use contract::{Effect, Effects, Membership, NodeId, Payload, Rejection, RequestI
 
 use super::options::ChangeMode;
 use super::progress::FollowerProgress;
+use super::witness::full_voters;
 use super::{Raft, bugs};
 
 /// A change that an operator asked this leader for.
@@ -100,7 +101,8 @@ impl Raft {
         // Allow one change at a time: overlapping changes could have disjoint majorities (dissertation §4.1).
         let under_way = self.log.membership_index() > self.commit || membership.is_joint();
         let next = self.next_membership(membership, to);
-        let refused = busy || early || under_way || !self.keeps_state(membership, &next);
+        let is_safe = self.keeps_state(membership, &next) && self.keeps_enough_copies(membership, to);
+        let refused = busy || early || under_way || !is_safe;
         refused.then_some(Rejection::Overloaded)
     }
 
@@ -123,22 +125,33 @@ impl Raft {
         if from.witnesses.is_empty() && to.witnesses.is_empty() && !lacking && !self.lacks_state() {
             return true;
         }
-        let keeps = |group: &Membership, node| group.votes(node) && !group.is_witness(node);
-        // `has` tells whether a node holds the service state. A witness never counts, even if it has state from an
-        // earlier role, because a witness may discard log entries without applying them.
-        let has = |node: NodeId| match leading.slot_of(node) {
-            _ if from.is_witness(node) => false,
+        let has = |node| self.has_state(from, node);
+        let gives_up = full_voters(from).any(|node| !to.votes(node) || to.is_witness(node));
+        // At least one non-witness voter of the new membership must hold the service state.
+        // Removing or demoting a non-witness voter has a second condition: the witnesses and the nodes that hold the
+        // state must together form a quorum of the new membership.
+        full_voters(to).any(has) && (!gives_up || to.is_quorum(|node| to.is_witness(node) || has(node)))
+    }
+
+    /// Whether the state survives the loss of any minority after a change. Witnesses complete a quorum without it, so a
+    /// full voter may leave only if enough others are up to date. One that becomes a witness keeps its copy meanwhile.
+    fn keeps_enough_copies(&self, from: &Membership, to: &Membership) -> bool {
+        let copies = full_voters(to).filter(|node| self.has_state(from, *node)).count();
+        let enough = full_voters(to).count().min(to.voters.len().div_ceil(2));
+        to.witnesses.is_empty() || full_voters(from).all(|node| to.votes(node)) || copies >= enough
+    }
+
+    /// Whether a node holds the service state. A witness never counts, even if it has state from an earlier role,
+    /// because it may discard entries without applying them.
+    fn has_state(&self, membership: &Membership, node: NodeId) -> bool {
+        let leading = self.leading();
+        match leading.slot_of(node) {
+            _ if membership.is_witness(node) => false,
             _ if node == self.cluster.me => !self.lacks_state(),
             // A follower has the whole state if it needs no snapshot and holds every committed entry.
             Some(slot) => leading.peers[slot].lacks.is_none() && leading.peers[slot].matched >= self.commit,
             None => false,
-        };
-        let gives_up = from.all().any(|node| keeps(from, node) && !keeps(to, node));
-        // At least one non-witness voter of the new membership must hold the service state.
-        // Removing or demoting a non-witness voter has a second condition: the witnesses and the nodes that hold the
-        // state must together form a quorum of the new membership.
-        to.all().any(|node| keeps(to, node) && has(node))
-            && (!gives_up || to.is_quorum(|node| to.is_witness(node) || has(node)))
+        }
     }
 
     /// Appends the next membership of a change, once the current one is committed.

@@ -76,8 +76,7 @@ impl Raft {
         if bugs::sends_empty_append(self, slot, fx) {
             return;
         }
-        if self.log.membership().is_witness(self.leading().peers[slot].peer) {
-            // A witness keeps no service state, so it needs no snapshot.
+        if self.log.membership().is_witness(self.leading().peers[slot].peer) && self.lets_witness_skip() {
             self.send_skip_to(slot, fx);
         } else if !self.lacks_state() {
             // Send a snapshot only if this leader has the service state itself. A witness or former witness may lack

@@ -11,8 +11,8 @@
 //!   voter is down.
 //! - **It keeps an old state durably, or not at all.** Its log never starts within the entries that it applied only in
 //!   memory. So a crash never turns a replica that has the state into one that lacks it.
-//! - **It needs no snapshot.** It skips missing entries that the leader has compacted ([`Message::SkipTo`]). The quorum
-//!   that committed them without it still has a copy.
+//! - **It seldom needs a snapshot.** It skips missing entries that the leader has compacted ([`Message::SkipTo`]), if
+//!   all full voters hold them. Otherwise it gets a snapshot, which it can pass on as the leader.
 //! - **It lacks the state when it becomes a full voter.** Its log is intact, so it still votes and acknowledges. Each
 //!   acknowledgement names the index that a snapshot must reach. Until it installs one, it does not count as keeping
 //!   state.
@@ -24,6 +24,11 @@ use contract::{Effect, Effects, Index, Mark, Membership, NodeId};
 use super::message::Message;
 use super::progress::ReplicationMode;
 use super::{Raft, RoleState, bugs};
+
+/// The voters that keep the service state.
+pub(super) fn full_voters(membership: &Membership) -> impl Iterator<Item = NodeId> {
+    membership.all().filter(|node| membership.votes(*node) && !membership.is_witness(*node))
+}
 
 /// Any replica.
 impl Raft {
@@ -63,6 +68,23 @@ impl Raft {
 
 /// The leader's side.
 impl Raft {
+    /// The last index that every full voter has acknowledged.
+    fn held_by_full_voters(&self) -> Index {
+        let leading = self.leading();
+        let held = |node: NodeId| match leading.slot_of(node) {
+            Some(slot) => leading.peers[slot].matched,
+            // The leader is the only member without a progress record.
+            None => self.log.durable(),
+        };
+        full_voters(self.log.membership()).map(held).min().unwrap_or_default()
+    }
+
+    /// Whether a witness may skip the compacted entries. If a full voter lacks them, the witness may later have to
+    /// supply them as a snapshot. A leader without state can offer nothing better.
+    pub(super) fn lets_witness_skip(&self) -> bool {
+        self.held_by_full_voters() >= self.log.start().index || self.lacks_state()
+    }
+
     /// Lets a witness skip compacted entries.
     pub(super) fn send_skip_to(&mut self, slot: usize, fx: &mut Effects<Self>) {
         let (term, mark) = (self.term, self.log.start());
@@ -84,18 +106,10 @@ impl Raft {
             return;
         }
         let (term, every) = (self.term, self.cluster.options.snapshot_entries);
-        let leading = self.leading();
-        let held = |node: NodeId| match leading.slot_of(node) {
-            Some(slot) => leading.peers[slot].matched,
-            // The leader is the only member without a progress record.
-            None => self.log.durable(),
-        };
-        let full_voters =
-            membership.all().filter(|node| membership.votes(*node) && !membership.is_witness(*node));
-        // A witness cannot send snapshots, so it must keep each entry until all non-witness voters have it.
-        let index = full_voters.map(held).min().unwrap_or_default().min(self.applied);
+        // A witness may have no snapshot to send, so it must keep each entry until all full voters have it.
+        let index = self.held_by_full_voters().min(self.applied);
         // Trim witness logs only once every `snapshot_entries` entries, which is how often other voters compact.
-        if index.0 < leading.trimmed.0 + every {
+        if index.0 < self.leading().trimmed.0 + every {
             return;
         }
         for witness in membership.witnesses.iter().filter(|witness| **witness != self.cluster.me) {
