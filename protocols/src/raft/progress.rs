@@ -84,10 +84,18 @@ pub(super) struct SnapshotTransfer {
     pub(super) snapshot: Option<Mark>,
     /// The first byte that the follower lacks.
     pub(super) offset: u64,
+    /// A lower offset that the follower has reported since the last progress. It has restarted, or the report is late.
+    pub(super) setback: Option<u64>,
     /// The snapshot's length, known once its last part has been sent.
     pub(super) end: Option<u64>,
     /// Heartbeats without progress. After two, the part is read and sent again.
     pub(super) idle_heartbeats: u8,
+}
+
+impl SnapshotTransfer {
+    pub(super) fn new(snapshot: Option<Mark>) -> Self {
+        Self { snapshot, offset: 0, setback: None, end: None, idle_heartbeats: 0 }
+    }
 }
 
 impl FollowerProgress {
@@ -180,7 +188,7 @@ impl FollowerProgress {
     }
 
     pub(super) fn begin_snapshot(&mut self) {
-        let transfer = SnapshotTransfer { snapshot: None, offset: 0, end: None, idle_heartbeats: 0 };
+        let transfer = SnapshotTransfer::new(None);
         self.mode = ReplicationMode::Snapshot(transfer);
     }
 }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use contract::{Effect, Effects, Epoch, Index, Mark, Membership, NodeId, SnapshotChunk, Token};
 
 use super::message::Message;
-use super::progress::ReplicationMode;
+use super::progress::{ReplicationMode, SnapshotTransfer};
 use super::record::{Record, Start};
 use super::{Raft, RoleState, bugs};
 
@@ -78,6 +78,7 @@ impl Raft {
                     transfer.idle_heartbeats += 1;
                     if transfer.idle_heartbeats >= IDLE_HEARTBEATS {
                         transfer.idle_heartbeats = 0;
+                        transfer.offset = transfer.setback.take().unwrap_or(transfer.offset);
                         let (snapshot, offset) = (transfer.snapshot, transfer.offset);
                         fx.push(Effect::ReadChunk { to: peer.peer, snapshot, offset });
                     }
@@ -102,13 +103,13 @@ impl Raft {
         if chunk.snapshot.index < start || peer.lacks.as_ref().is_some_and(is_too_old) {
             // This log, or that of a former witness, starts beyond the snapshot. The follower could not catch up from
             // it, so start again with a newer one.
-            (transfer.snapshot, transfer.offset, transfer.end) = (None, 0, None);
+            *transfer = SnapshotTransfer::new(None);
             return fx.push(Effect::ReadChunk { to, snapshot: None, offset: 0 });
         }
         // The host may have replaced its snapshot. The first part of a newer one restarts the transfer.
         let newer = chunk.offset == 0 && transfer.snapshot.is_none_or(|held| held < chunk.snapshot);
         if newer {
-            (transfer.snapshot, transfer.offset, transfer.end) = (Some(chunk.snapshot), 0, None);
+            *transfer = SnapshotTransfer::new(Some(chunk.snapshot));
         }
         // Drop the chunk unless it belongs to the current snapshot and starts at the offset that the follower needs
         // next.
@@ -137,19 +138,19 @@ impl Raft {
     ) {
         let bugs = self.cluster.bugs;
         let Some((slot, leading)) = self.heard_from(from, round) else { return };
-        // Ignore an acknowledgement that repeats the current offset. Otherwise each duplicate would trigger another
-        // chunk.
         if let ReplicationMode::Snapshot(transfer) = &mut leading.peers[slot].mode
             && transfer.snapshot == Some(snapshot)
-            && transfer.offset != offset
-            && !(offset < transfer.offset && bugs::ignores_lower_offset(bugs))
         {
-            // The offset may decrease: a follower that restarts loses the chunks that it has received.
-            transfer.offset = offset;
-            transfer.idle_heartbeats = 0;
-            // After the last part, wait for the `AppendAck` that follows the installation.
-            if transfer.end != Some(offset) {
-                fx.push(Effect::ReadChunk { to: from, snapshot: Some(snapshot), offset });
+            // Only progress triggers a part. If late or repeated acknowledgements did, a link that duplicates would
+            // multiply the parts without bound. So a lower offset counts only once the transfer has stalled.
+            if offset < transfer.offset && !bugs::ignores_lower_offset(bugs) {
+                transfer.setback = Some(offset);
+            } else if offset > transfer.offset {
+                (transfer.offset, transfer.setback, transfer.idle_heartbeats) = (offset, None, 0);
+                // After the last part, wait for the `AppendAck` that follows the installation.
+                if transfer.end != Some(offset) {
+                    fx.push(Effect::ReadChunk { to: from, snapshot: Some(snapshot), offset });
+                }
             }
         }
         // A reply to a snapshot chunk also confirms this leader, so it counts towards the quorum for reads and leases.
