@@ -75,7 +75,20 @@ impl Raft {
     /// Whether this replica may campaign. A removed voter may do so until it knows that its removal is committed,
     /// because it may hold the only log that can win (dissertation §4.2.2).
     pub(super) fn may_campaign(&self) -> bool {
-        self.log.votes_since(self.commit, self.cluster.me)
+        self.log.votes_since(self.commit, self.cluster.me) || self.blocks_candidate
+    }
+
+    /// Whether a candidate's log is at least as up to date as this one (§5.4.1). Marks compare by term first.
+    ///
+    /// A candidate with an uncommitted membership may need the vote of a replica that is no voter in its own log. If
+    /// that replica refused and never campaigned, nobody could win. So it may then campaign once.
+    fn accepts_log(&mut self, last: Mark, fx: &mut Effects<Self>) -> bool {
+        let is_current = last >= self.log.last();
+        if !is_current && !self.is_leader() && !self.may_campaign() {
+            self.blocks_candidate = true;
+            self.arm_election_timer(fx);
+        }
+        is_current
     }
 
     /// Requests pre-votes. A replica that cannot win then starts no term that would depose the leader.
@@ -103,6 +116,7 @@ impl Raft {
             "cannot campaign while leading or installing a snapshot"
         );
         assert!(self.may_campaign(), "a non-voter must not campaign");
+        self.blocks_candidate = false;
         self.term = self.term.next();
         self.vote = Some(self.cluster.me);
         self.unsaved = true;
@@ -150,9 +164,15 @@ impl Raft {
     }
 
     /// Answers a pre-vote request for the term after `term`. The answer is not binding.
-    pub(super) fn answer_pre_candidate(&self, from: NodeId, term: Epoch, last: Mark, fx: &mut Effects<Self>) {
+    pub(super) fn answer_pre_candidate(
+        &mut self,
+        from: NodeId,
+        term: Epoch,
+        last: Mark,
+        fx: &mut Effects<Self>,
+    ) {
         // Apply the same log check as for a real vote (§5.4.1), but record nothing.
-        let granted = !self.is_leader() && last >= self.log.last();
+        let granted = !self.is_leader() && self.accepts_log(last, fx);
         fx.send(from, Message::PreVote { term, granted }, None);
     }
 
@@ -173,8 +193,8 @@ impl Raft {
         // Vote for at most one candidate per term (§5.2). That candidate may ask again if the answer was lost.
         let free = self.vote.is_none_or(|vote| vote == candidate);
         // The candidate's log must be at least as up to date as this one, so that the winner holds every committed
-        // entry (§5.4.1). Marks compare by term first, then by index.
-        let granted = free && last >= self.log.last();
+        // entry.
+        let granted = free && self.accepts_log(last, fx);
         if granted && self.vote.is_none() {
             self.vote = Some(candidate);
             self.unsaved = true;

@@ -89,6 +89,7 @@
 //! - A joint membership lists the voters, learners and witnesses of both sides. The dissertation's has no learners.
 //! - A removed leader appoints a successor. A removed follower may never learn of its removal, and then requests votes
 //!   without success.
+//! - A learner that refuses its vote for an outdated log campaigns itself. As the leader, it commits and then leaves.
 //! - During a leadership transfer, the leader refuses proposals but still serves reads.
 //! - Witnesses are not in the paper.
 
@@ -154,6 +155,8 @@ pub struct Raft {
     unsaved: bool,
     /// The in-flight write that acknowledgements wait for: of the term and vote, or of a witness's new log start.
     saving: Option<Token>,
+    /// This replica is no voter, but a candidate has asked for its vote with an outdated log.
+    blocks_candidate: bool,
     log: Log,
     commit: Index,
     /// The last index handed to the service. It trails `commit` if no service state is kept or the state is missing.
@@ -217,6 +220,7 @@ impl Replica for Raft {
             vote,
             unsaved: false,
             saving: None,
+            blocks_candidate: false,
             // The commit index is not persisted (Fig. 2). Applied and compacted entries are known to be committed.
             commit: applied.index.max(log.start().index),
             log,

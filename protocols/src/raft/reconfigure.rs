@@ -179,8 +179,11 @@ impl Raft {
             }
             // Too few of the next membership's voters hold the service state yet, so wait. Each heartbeat checks again.
             Some(_) => {}
-            // The leader's own removal is committed, so it must step down (dissertation §4.2.2).
-            None if !membership.votes(self.cluster.me) => self.leave_group(fx),
+            // The leader's own removal is committed, so it must step down (dissertation §4.2.2). An elected learner
+            // first brings a quorum up to date, or it would block the next election again.
+            None if !membership.votes(self.cluster.me) && self.commit >= self.leading().first => {
+                self.leave_group(fx)
+            }
             None => {}
         }
     }

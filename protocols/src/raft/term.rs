@@ -109,6 +109,7 @@ impl Raft {
         // A candidate yields to the leader of its own term. Each message from the leader postpones the next election
         // (§5.2).
         self.role = RoleState::Follower { leader: Some(from), loyal: self.cluster.options.pre_vote };
+        self.blocks_candidate = false;
         self.arm_election_timer(fx);
         true
     }
