@@ -79,16 +79,19 @@ impl Raft {
     }
 
     /// Whether a candidate's log is at least as up to date as this one (§5.4.1). Marks compare by term first.
+    fn accepts_log(&self, last: Mark) -> bool {
+        last >= self.log.last()
+    }
+
+    /// Lets a non-voter campaign once, if its later log makes it refuse a candidate.
     ///
     /// A candidate with an uncommitted membership may need the vote of a replica that is no voter in its own log. If
-    /// that replica refused and never campaigned, nobody could win. So it may then campaign once.
-    fn accepts_log(&mut self, last: Mark, fx: &mut Effects<Self>) -> bool {
-        let is_current = last >= self.log.last();
-        if !is_current && !self.is_leader() && !self.may_campaign() {
+    /// that replica refused and never campaigned, nobody could win.
+    fn prepare_campaign_if_blocking(&mut self, last: Mark, fx: &mut Effects<Self>) {
+        if !self.accepts_log(last) && !self.is_leader() && !self.may_campaign() {
             self.blocks_candidate = true;
             self.arm_election_timer(fx);
         }
-        is_current
     }
 
     /// Requests pre-votes. A replica that cannot win then starts no term that would depose the leader.
@@ -172,7 +175,8 @@ impl Raft {
         fx: &mut Effects<Self>,
     ) {
         // Apply the same log check as for a real vote (§5.4.1), but record nothing.
-        let granted = !self.is_leader() && self.accepts_log(last, fx);
+        let granted = !self.is_leader() && self.accepts_log(last);
+        self.prepare_campaign_if_blocking(last, fx);
         fx.send(from, Message::PreVote { term, granted }, None);
     }
 
@@ -194,7 +198,10 @@ impl Raft {
         let free = self.vote.is_none_or(|vote| vote == candidate);
         // The candidate's log must be at least as up to date as this one, so that the winner holds every committed
         // entry.
-        let granted = free && self.accepts_log(last, fx);
+        let granted = free && self.accepts_log(last);
+        if free {
+            self.prepare_campaign_if_blocking(last, fx);
+        }
         if granted && self.vote.is_none() {
             self.vote = Some(candidate);
             self.unsaved = true;
