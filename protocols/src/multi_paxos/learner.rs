@@ -177,7 +177,9 @@ impl MultiPaxos {
         // If the first requested slot was compacted, send no entries. The receiver then sees from `start` that it needs
         // a snapshot.
         let entries = if first > start {
-            let upto = commit.min(Index(first.prev().0 + self.cluster.options.max_batch as u64));
+            // A leader decides up to a window of slots per round trip. A replica that got fewer would never catch up.
+            let count = self.cluster.options.window.max(self.cluster.options.max_batch as u64);
+            let upto = commit.min(Index(first.prev().0.saturating_add(count)));
             self.slots.between(first.prev(), upto)
         } else {
             Vec::new()
