@@ -20,7 +20,7 @@ pub struct Options {
     pub heartbeat_interval: Duration,
     /// Maximum slots proposed but not yet decided. This is α in *Paxos Made Simple*, §3.
     pub window: u64,
-    /// Maximum entries in one message. The answer to a lagging replica may hold a whole `window`.
+    /// Maximum entries in one message, though a lagging replica may get a whole `window`.
     pub max_batch: usize,
     /// Maximum proposals waiting to commit. Further proposals are refused.
     pub max_uncommitted: usize,
