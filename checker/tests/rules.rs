@@ -55,6 +55,16 @@ fn echo_needs_its_payload_and_an_id_is_new() {
 }
 
 #[test]
+fn job_counts_each_word_in_one_part() {
+    let job = |parts| judged("word-count", &format!(r#"0 count ["a b" "a" ""] = ok {parts}"#));
+    assert_eq!(job(r#"[{"a" 2} {"b" 1} {}]"#), "ok");
+    assert_eq!(job(r#"[{"a" 2}]"#), "wrong-count");
+    assert_eq!(job(r#"[{"a" 2 "b" 1 "c" 1}]"#), "wrong-count");
+    assert_eq!(job(r#"[{"a" 1} {"a" 1 "b" 1}]"#), "repeated");
+    assert_eq!(job(r#"[{"a" 2 "b" 1} nil]"#), "malformed");
+}
+
+#[test]
 fn final_read_of_a_counter_is_the_sum_of_a_subset() {
     let mut draw = Draw(1);
     for _ in 0..100 {

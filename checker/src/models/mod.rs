@@ -117,6 +117,7 @@ pub const MODELS: &[Model] = &[
     Model::rule("eventual-set", "final reads have every element: add, read, broadcast", Rule::SET),
     Model::rule("eventual-counter", "final reads have the sum of all adds: add, read", Rule::COUNTER),
     Model::rule("kafka", "logs by key, with offsets: send, poll, assign, crash", Rule::KAFKA),
+    Model::rule("word-count", "jobs that count the words of texts: count", Rule::WORD_COUNT),
 ];
 
 /// A parse error: the expected content of a record, and the content found.

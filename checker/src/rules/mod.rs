@@ -10,6 +10,7 @@ mod exchange;
 mod kafka;
 mod replies;
 mod set;
+mod word_count;
 
 use std::collections::BTreeMap;
 
@@ -37,6 +38,7 @@ impl Rule {
     pub(crate) const SET: Self = Self { judge: set::judge, gap: set::gap };
     pub(crate) const COUNTER: Self = Self { judge: counter::judge, gap: counter::gap };
     pub(crate) const KAFKA: Self = Self { judge: kafka::judge, gap: |_| None };
+    pub(crate) const WORD_COUNT: Self = Self { judge: word_count::judge, gap: |_| None };
 
     pub(crate) fn judge(self, recording: &Recording) -> Result<Judged, FormatError> {
         let exchanges = Exchange::all(recording);
