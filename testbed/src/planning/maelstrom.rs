@@ -24,6 +24,7 @@ impl Scenario {
         spec.median_latency =
             given.median_latency.as_ref().map(|it| choices.make("maelstrom.median-latency", it));
         spec.max_latency = given.max_latency.as_ref().map(|it| choices.make("maelstrom.max-latency", it));
+        spec.tick = given.tick.as_ref().map(|it| choices.make("maelstrom.tick", &it.value));
         Some(spec)
     }
 }

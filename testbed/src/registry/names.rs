@@ -27,6 +27,7 @@ pub const WORKLOADS: &[Named] = &[
     Named { name: "txn-list-append", about: "Maelstrom: transactions that read lists and append to them" },
     Named { name: "txn-rw-register", about: "Maelstrom: transactions that read registers and write them" },
     Named { name: "kafka", about: "Maelstrom: logs by key, which clients append to and poll" },
+    Named { name: "word-count", about: "jobs for nodes of Maelstrom, on texts in the service slow-kv" },
 ];
 
 /// The consistency checks for histories.

@@ -28,6 +28,8 @@ section! {
         "median-latency" median_latency: Option<RandomizableField<Duration>>,
         /// The longest time until an element shows in all reads must stay below this. Off by default.
         "max-latency" max_latency: Option<RandomizableField<Duration>>,
+        /// The interval at which each node gets a message `tick`. Off by default.
+        "tick" tick: Option<WithSpan<RandomizableField<Duration>>>,
     }
 }
 
@@ -46,26 +48,31 @@ pub(super) fn check(file: &File, problems: &mut ProblemList) {
                 let help = "give [cluster] a command, and client = { speaks = \"maelstrom\" }";
                 refuse(span, &format!("`{kind}` is a workload of Maelstrom"), help);
             }
-            (true, None) => {
+            (true, None) if kind != MaelstromSpec::OWN_WORKLOAD => {
                 let kinds = MaelstromWorkload::ALL.map(|(name, _)| name).join(", ");
                 refuse(
                     span,
                     &format!("Maelstrom's clients do not run `{kind}`"),
-                    &format!("their kinds are {kinds}"),
+                    &format!("their kinds are {kinds} and {}", MaelstromSpec::OWN_WORKLOAD),
                 );
             }
             (true, _) if index > 0 => {
                 refuse(span, "Maelstrom's clients run one workload", "leave this one out")
             }
-            (true, _) => value.mix.iter().for_each(|mix| {
+            (true, Some(_)) => value.mix.iter().for_each(|mix| {
                 refuse(
                     &mix.span,
                     &format!("`{kind}` has operations of its own"),
                     "give `reads` instead of `mix`",
                 )
             }),
-            (false, None) => {}
+            (_, None) => {}
         }
+    }
+    if let Some(tick) =
+        file.maelstrom.value.tick.as_ref().filter(|it| it.value.min() < MaelstromSpec::TICK_MIN)
+    {
+        refuse(&tick.span, "ticks are at least 1ms apart", "for example \"20ms\"");
     }
     let WithSpan { value: names, span } = &file.maelstrom.value.names;
     if let Some(why) = MaelstromSpec::refuse_names(names) {

@@ -63,7 +63,7 @@ impl Interest {
     pub(crate) fn is_over(&self, now: Time, spec: &RunSpec, records: &Records) -> bool {
         let answers = || spec.checks.liveness.map_or(0, |liveness| liveness.operations.min(ANSWERS));
         // Maelstrom's workloads are judged by their final reads.
-        spec.maelstrom.is_none()
+        spec.maelstrom_workload().is_none()
             && now >= self.enough
             && records.answered_in_quiet >= answers()
             && records.audit_finished != Some(false)

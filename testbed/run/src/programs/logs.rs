@@ -10,6 +10,7 @@ use contract::{Effect, Entry, Index, Mark, Membership, NodeId, Observer as _, Pa
 
 use super::replica::{LogRecord, ProgramReplica};
 use crate::audit::{AuditCheck, no_quorum};
+use crate::measure::Gauges;
 use crate::report::Finding;
 use crate::watch::Watch;
 
@@ -78,6 +79,18 @@ impl ReportedLogs {
         let log = &mut self.nodes[node.slot()];
         log.view = View { role: Role::Follower, leader: None, commit: Index::ZERO, ..log.view };
         log.is_announced = false;
+    }
+
+    /// The gauges of these live nodes. The lag is that of their commit indices.
+    pub(super) fn gauges(&self, live: impl Iterator<Item = NodeId> + Clone) -> Gauges {
+        let views = live.map(|node| &self.nodes[node.slot()].view);
+        let commits = views.clone().map(|view| view.commit.0);
+        Gauges {
+            leaders: views.clone().filter(|view| view.role == Role::Leader).count() as u64,
+            epoch: views.map(|view| view.epoch.0).max().unwrap_or(0),
+            lag: commits.clone().max().unwrap_or(0) - commits.min().unwrap_or(0),
+            ..Gauges::default()
+        }
     }
 
     /// Whether a node has a log, and has reported nothing of it since its start.

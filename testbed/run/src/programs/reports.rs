@@ -14,6 +14,7 @@ use super::logs::ReportedLogs;
 use super::properties::{Property, PublishedStates};
 use super::replica::ProgramReplica;
 use crate::harness::Harness;
+use crate::measure::Gauges;
 use crate::nemesis::Wake;
 use crate::observe;
 use crate::report::{Finding, Verdict};
@@ -108,6 +109,10 @@ impl ReportInbox {
 
     pub(super) fn last_verdict(&self) -> Option<Verdict> {
         self.states.last_verdict(self.world.now())
+    }
+
+    pub(super) fn gauges(&self, live: impl Iterator<Item = NodeId> + Clone) -> Gauges {
+        self.logs.borrow().gauges(live)
     }
 
     /// Whether a node may still be reading its log from its disk.

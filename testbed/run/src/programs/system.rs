@@ -205,6 +205,8 @@ impl SystemUnderTest for ProgramCluster {
 
     fn measure(&self, sample: &mut Sample) {
         sample.seen = self.reports.watch.seen();
+        sample.gauges =
+            self.reports.gauges((1..=self.spec.world.nodes).map(NodeId).filter(|node| self.is_up(*node)));
         (sample.seen.peer_messages, sample.seen.peer_bytes) = (self.peer_messages, self.peer_bytes);
         self.shared.carried_out().iter().for_each(|control| sample.seen.count_done(control));
     }

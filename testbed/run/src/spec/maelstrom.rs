@@ -29,11 +29,19 @@ pub struct MaelstromSpec {
     pub median_latency: Option<Duration>,
     /// All of them must stay below this.
     pub max_latency: Option<Duration>,
+    /// Each node gets a message `tick` at this interval.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tick: Option<Duration>,
 }
 
 impl MaelstromSpec {
-    /// The nodes that Maelstrom itself provides.
-    pub const SERVICES: [&str; 4] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso"];
+    /// The nodes that Maelstrom itself provides, and Seedbed's own `slow-kv`.
+    pub const SERVICES: [&str; 5] = ["lin-kv", "seq-kv", "lww-kv", "lin-tso", "slow-kv"];
+
+    /// The one workload of the built-in cluster that such nodes can serve.
+    pub const OWN_WORKLOAD: &str = "kv";
+    /// The shortest interval between ticks.
+    pub const TICK_MIN: Duration = Duration::from_millis(1);
 
     /// The names of so many nodes, in the order of `node_ids`, each with its id.
     ///
@@ -118,7 +126,7 @@ impl Topology {
     }
 }
 
-/// A workload of Maelstrom.
+/// A workload of Maelstrom, or `word-count`, whose clients behave in the same way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 #[expect(missing_docs, reason = "`seedbed list workloads` describes each")]
@@ -133,11 +141,12 @@ pub enum MaelstromWorkload {
     TxnListAppend,
     TxnRwRegister,
     Kafka,
+    WordCount,
 }
 
 impl MaelstromWorkload {
     /// All of them, with their names.
-    pub const ALL: [(&str, Self); 10] = [
+    pub const ALL: [(&str, Self); 11] = [
         ("echo", Self::Echo),
         ("unique-ids", Self::UniqueIds),
         ("broadcast", Self::Broadcast),
@@ -148,6 +157,7 @@ impl MaelstromWorkload {
         ("txn-list-append", Self::TxnListAppend),
         ("txn-rw-register", Self::TxnRwRegister),
         ("kafka", Self::Kafka),
+        ("word-count", Self::WordCount),
     ];
 
     /// Looks one up by name.
@@ -167,16 +177,28 @@ impl MaelstromWorkload {
 }
 
 impl RunSpec {
+    /// The workload, if it is one of Maelstrom's. Such a run is judged by final reads after its end.
+    pub fn maelstrom_workload(&self) -> Option<MaelstromWorkload> {
+        MaelstromWorkload::named(&self.workloads.first()?.kind)
+    }
+
     /// Whether the clients, the workload and the nodes agree on the use of Maelstrom's protocol. Those of a scenario
     /// always do.
     pub fn agrees_on_maelstrom(&self) -> bool {
         let speaks =
             self.system.commands.as_ref().is_some_and(|it| it.client.speaks == ClientProtocol::Maelstrom);
         let own = self.workloads.iter().filter(|it| MaelstromWorkload::named(&it.kind).is_some()).count();
-        let Some(MaelstromSpec { names, .. }) = &self.maelstrom else { return !speaks && own == 0 };
+        let Some(MaelstromSpec { names, tick, .. }) = &self.maelstrom else { return !speaks && own == 0 };
         let names_suffice = names.is_empty() || names.len() >= self.world.nodes.into();
-        let is_alone = (own, self.workloads.len()) == (1, 1) && self.transactions.is_none();
-        speaks && is_alone && names_suffice && MaelstromSpec::refuse_names(names).is_none()
+        let is_served =
+            matches!(&self.workloads[..], [it] if own == 1 || it.kind == MaelstromSpec::OWN_WORKLOAD);
+        let ticks = tick.is_none_or(|tick| tick >= MaelstromSpec::TICK_MIN);
+        speaks
+            && is_served
+            && ticks
+            && self.transactions.is_none()
+            && names_suffice
+            && MaelstromSpec::refuse_names(names).is_none()
     }
 }
 

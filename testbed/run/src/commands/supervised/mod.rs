@@ -222,7 +222,7 @@ fn supervise(
 ) -> Result<RunResult, Unfinished> {
     let (expander, keeps_output, cores) = (Expander::new(spec), context.keep_disks, context.cores.clone());
     let maelstrom = MaelstromRun::of(spec);
-    let harness = match maelstrom {
+    let harness = match spec.maelstrom_workload() {
         // The services need one more machine.
         Some(_) => {
             Harness::new(&MaelstromRun::with_client_links(spec.clone()), context, 1, program::who_runs)
@@ -259,7 +259,7 @@ fn supervise(
         } else if spec.sql.is_some() {
             clients::add_sql_clients(bed, &run);
         } else if run.maelstrom.is_some() {
-            maelstrom::add_clients(bed, &run);
+            maelstrom::add_clients(bed, &run, spec);
         } else {
             let clients = Rc::new(ClientPool::new(&run, spec));
             bed.requests(move |client, op| Rc::clone(&clients).perform(client, op));

@@ -89,6 +89,12 @@ pub(in crate::commands::supervised) async fn serve_lines(process: Rc<GuestProces
 }
 
 fn request(op: &Op) -> String {
+    let [key, value] = arguments(op);
+    json!({ "f": op.name(), "key": key, "value": value }).to_string()
+}
+
+/// The fields `key` and `value` of a request.
+pub(in crate::commands::supervised) fn arguments(op: &Op) -> [Value; 2] {
     let text = |bytes: &Bytes| String::from_utf8_lossy(bytes).into_owned();
     let (key, value) = match op {
         Op::Get { key } | Op::Delete { key } => (Some(key), Value::Null),
@@ -98,7 +104,7 @@ fn request(op: &Op) -> String {
         Op::Cas { key, expected, value } => (Some(key), json!([expected.as_ref().map(text), text(value)])),
         Op::Scan { from, to } => (None, json!([text(from), text(to)])),
     };
-    json!({ "f": op.name(), "key": key.map(text), "value": value }).to_string()
+    [key.map(text).into(), value]
 }
 
 fn result(op: &Op, answer: &Map<String, Value>) -> OperationResult {
@@ -112,21 +118,28 @@ fn result(op: &Op, answer: &Map<String, Value>) -> OperationResult {
         Some("info") => return Err(Failure::Unknown(why()).into()),
         _ => return Err(bad("needs a \"type\" of \"ok\", \"fail\" or \"info\"")),
     }
+    result_of(op, answer.get("value")).map_err(bad)
+}
+
+/// Reads the field `value` of an answer. The error says what the answer needs.
+pub(in crate::commands::supervised) fn result_of(
+    op: &Op,
+    value: Option<&Value>,
+) -> Result<Ret, &'static str> {
     let bytes = |value: &Value| value.as_str().map(|text| Bytes::from(text.as_bytes()));
-    match (op, answer.get("value")) {
+    match (op, value) {
         (Op::Put { .. } | Op::Append { .. } | Op::Delete { .. }, _) => Ok(Ret::Done),
         (Op::Get { .. } | Op::Decide { .. }, Some(value @ (Value::Null | Value::String(_)))) => {
             Ok(Ret::Value(bytes(value)))
         }
-        (Op::Get { .. } | Op::Decide { .. }, _) => Err(bad("needs a \"value\" that is a string or null")),
-        (Op::Cas { .. }, value) => value
-            .and_then(Value::as_bool)
-            .map(Ret::Swapped)
-            .ok_or_else(|| bad("needs a \"value\" of true or false")),
+        (Op::Get { .. } | Op::Decide { .. }, _) => Err("needs a \"value\" that is a string or null"),
+        (Op::Cas { .. }, value) => {
+            value.and_then(Value::as_bool).map(Ret::Swapped).ok_or("needs a \"value\" of true or false")
+        }
         (Op::Scan { .. }, value) => {
             let pair = |pair: &Value| Some((bytes(pair.get(0)?)?, bytes(pair.get(1)?)?));
             let pairs = value.and_then(Value::as_array).and_then(|pairs| pairs.iter().map(pair).collect());
-            pairs.map(Ret::Pairs).ok_or_else(|| bad("needs a \"value\" that lists [key, value] pairs"))
+            pairs.map(Ret::Pairs).ok_or("needs a \"value\" that lists [key, value] pairs")
         }
     }
 }

@@ -17,7 +17,7 @@ use program::Node;
 
 use self::connection::Connection;
 use self::lines::ClientProcess;
-pub(super) use self::lines::serve_lines;
+pub(super) use self::lines::{arguments, result_of, serve_lines};
 pub(super) use self::postgres::add_sql_clients;
 use super::machine::GuestMachine;
 use super::{CommandRun, EarlyEnd};
@@ -98,9 +98,7 @@ impl ClientPool {
                 unreachable!("these clients are in no pool")
             }
         };
-        if matches!(result, Ok(ref ret) if *ret != Ret::Swapped(false)) {
-            run.writes.borrow_mut().acknowledge(run.now(), node, op);
-        }
+        result.iter().for_each(|ret| run.acknowledge(node, op, ret));
         // A client's own command chooses its nodes itself, so it stays after a failure.
         if result.is_ok() || matches!(session, Session::Process(_)) {
             self.clients.borrow_mut().entry(client.number()).or_default().session = Some((node, session));
@@ -141,6 +139,19 @@ impl ClientPool {
             node,
             Session::Process(ClientProcess::start(machine, &run.expander.command(command, node)).await),
         ))
+    }
+}
+
+impl CommandRun {
+    /// Notes that a node has answered, so that the evidence can follow a written value into its files.
+    pub(super) fn acknowledge(&self, node: NodeId, op: &Op, ret: &Ret) {
+        let has_written = match (op, ret) {
+            (Op::Decide { value, .. }, Ret::Value(chosen)) => chosen.as_ref() == Some(value),
+            _ => *ret != Ret::Swapped(false),
+        };
+        if has_written {
+            self.writes.borrow_mut().acknowledge(self.now(), node, op);
+        }
     }
 }
 

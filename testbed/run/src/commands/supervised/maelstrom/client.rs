@@ -12,7 +12,7 @@ use crate::commands::supervised::CommandRun;
 use crate::words::shown;
 
 /// The errors after which a request has had no effect, from Maelstrom's `errors.edn`.
-const DEFINITE_CODES: [i64; 9] = [1, 10, 11, 12, 14, KEY_MISSING, 21, PRECONDITION_FAILED, 30];
+pub(super) const DEFINITE_CODES: [i64; 9] = [1, 10, 11, 12, 14, KEY_MISSING, 21, PRECONDITION_FAILED, 30];
 pub(super) const KEY_MISSING: i64 = 20;
 pub(super) const PRECONDITION_FAILED: i64 = 22;
 

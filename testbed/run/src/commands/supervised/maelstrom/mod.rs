@@ -7,16 +7,18 @@
 //! ```
 //!
 //! The behaviour follows the source of Maelstrom at `cb7f072`. The load ends with the spec. The run then goes on until
-//! each client has made its final reads.
+//! each client has made its final reads. Seedbed's own workload `kv` has neither those nor services.
 
 mod client;
 mod generator;
 mod kafka;
+mod key_value;
 mod network;
 mod queue;
 mod relay;
 mod services;
 mod verdict;
+mod word_count;
 mod workloads;
 
 use std::cell::{Cell, OnceCell, RefCell};
@@ -28,8 +30,10 @@ use contract::{ClientId, NodeId, Time};
 use sim::config::{Latency, LinkRule, Links, NetConfig};
 
 use self::generator::Generator;
+use self::key_value::KeyValueClients;
 use self::network::Network;
 pub(super) use self::relay::relay;
+use self::services::Services;
 use super::CommandRun;
 use crate::programs::{NamedHistory, Testbed};
 use crate::spec::{MaelstromSpec, MaelstromWorkload, RunSpec};
@@ -42,29 +46,33 @@ const OVERTIME_MAX: Duration = Duration::from_secs(600);
 /// The state of such a run that outlives the crashes of nodes.
 pub(super) struct MaelstromRun {
     settings: MaelstromSpec,
-    workload: MaelstromWorkload,
+    /// `None` with the workload `kv`.
+    workload: Option<MaelstromWorkload>,
     network: Network,
     generator: RefCell<Generator>,
+    services: RefCell<Services>,
     history: OnceCell<NamedHistory>,
     /// The nodes that have completed a start.
     started: RefCell<BTreeSet<NodeId>>,
     busy_clients: Cell<u16>,
-    /// `None` if the spec was cut short, so that its faults never heal.
+    /// `None` with the workload `kv`, and if the spec was cut short, so that its faults never heal.
     overtime_end: Option<Time>,
 }
 
 impl MaelstromRun {
     pub(super) fn of(spec: &RunSpec) -> Option<Self> {
         let (settings, plan) = (spec.maelstrom.clone()?, &spec.workloads[0]);
+        let workload = spec.maelstrom_workload();
         Some(Self {
-            workload: MaelstromWorkload::named(&plan.kind)
-                .expect("the workload was checked against the protocol"),
-            network: Network::new(settings.nodes(spec.world.nodes), spec.world.clients),
+            workload,
+            network: Network::new(settings.nodes(spec.world.nodes), spec.world.clients, workload.is_some()),
             generator: RefCell::new(Generator::new(plan.keys, settings.writes_per_key)),
+            services: RefCell::default(),
             history: OnceCell::new(),
             started: RefCell::default(),
             busy_clients: Cell::new(spec.world.clients),
-            overtime_end: (spec.quiet_from <= spec.until).then(|| spec.until + OVERTIME_MAX),
+            overtime_end: (workload.is_some() && spec.quiet_from <= spec.until)
+                .then(|| spec.until + OVERTIME_MAX),
             settings,
         })
     }
@@ -83,6 +91,10 @@ impl MaelstromRun {
         self.busy_clients.get() > 0 && self.overtime_end.is_some_and(|end| now < end)
     }
 
+    fn workload(&self) -> MaelstromWorkload {
+        self.workload.expect("only the clients of Maelstrom's workloads get here")
+    }
+
     fn history(&self) -> &NamedHistory {
         self.history.get().expect("the history begins before any client")
     }
@@ -95,7 +107,11 @@ impl CommandRun {
 }
 
 /// Gives a run of commands its clients, its services and its check.
-pub(super) fn add_clients(bed: &mut Testbed, run: &Rc<CommandRun>) {
+pub(super) fn add_clients(bed: &mut Testbed, run: &Rc<CommandRun>, spec: &RunSpec) {
+    if run.maelstrom().workload.is_none() {
+        let clients = Rc::new(KeyValueClients::new(run, spec));
+        return bed.requests(move |client, op| Rc::clone(&clients).perform(client, op));
+    }
     let (run, judged) = (Rc::clone(run), Rc::clone(run));
     bed.judged_clients(
         move |node, spec, records| {
@@ -103,7 +119,7 @@ pub(super) fn add_clients(bed: &mut Testbed, run: &Rc<CommandRun>) {
             run.maelstrom().history.get_or_init(|| NamedHistory::new(&records));
             async move {
                 match node.number() > spec.world.clients {
-                    true => services::serve(&run.maelstrom().network, node.rng()).await,
+                    true => services::serve(run, node.rng()).await,
                     false => workloads::run_client(&run, ClientId(node.number()), &spec, &records).await,
                 }
             }

@@ -27,6 +27,7 @@ pub(super) struct Network {
     /// In the order of `node_ids`.
     pub(super) nodes: Vec<(String, NodeId)>,
     clients: u16,
+    has_services: bool,
     /// The messages of clients, and all others.
     pub(super) counts: Cell<[MessageCounts; 2]>,
     /// The hashes of the lines that have reached or left a client or a service.
@@ -34,8 +35,8 @@ pub(super) struct Network {
 }
 
 impl Network {
-    pub(super) fn new(nodes: Vec<(String, NodeId)>, clients: u16) -> Self {
-        Self { nodes, clients, counts: Cell::default(), delivered: RefCell::default() }
+    pub(super) fn new(nodes: Vec<(String, NodeId)>, clients: u16, has_services: bool) -> Self {
+        Self { nodes, clients, has_services, counts: Cell::default(), delivered: RefCell::default() }
     }
 
     pub(super) fn name_of(&self, node: NodeId) -> &str {
@@ -46,7 +47,8 @@ impl Network {
     pub(super) fn address(&self, name: &str) -> Option<Address> {
         let number = name.strip_prefix('c').and_then(|digits| digits.parse().ok());
         let client = number.filter(|number| (1..=self.clients).contains(number));
-        let service = MaelstromSpec::SERVICES.contains(&name).then_some(self.clients + 1);
+        let service =
+            (self.has_services && MaelstromSpec::SERVICES.contains(&name)).then_some(self.clients + 1);
         let node = || self.nodes.iter().find(|(known, _)| known == name).map(|(_, id)| Address::Node(*id));
         client.or(service).map(|number| ClientId(number).into()).or_else(node)
     }

@@ -10,13 +10,14 @@ use contract::{Address, NodeId};
 
 use futures::future::{Either, select};
 use program::net::Mailbox;
-use program::spawn;
-use program::time::timeout;
+use program::time::{sleep, timeout};
+use program::{Node, spawn};
 use serde_json::{Map, Value, json};
 
 use super::network::{Message, Network, STARTER};
 use super::queue::Queue;
 use crate::commands::supervised::machine::GuestProcess;
+use crate::commands::supervised::reports::REPORT_FIELD;
 use crate::commands::supervised::{CommandRun, EarlyEnd};
 use crate::report::Finding;
 use crate::spec::MaelstromWorkload;
@@ -70,7 +71,11 @@ pub(in super::super) fn relay(run: &Rc<CommandRun>, node: NodeId, process: &Rc<G
     }));
     drop(spawn(async move { receiver.receive().await }));
     drop(spawn(async move { reader.read_output().await }));
-    drop(spawn(async move { relay.greet().await }));
+    drop(spawn(async move {
+        if relay.greet().await {
+            relay.tick().await;
+        }
+    }));
 }
 
 impl Relay {
@@ -124,11 +129,14 @@ impl Relay {
             );
             self.fail(kind, what, vec![place, help.to_owned()]);
         };
-        let network = self.network();
+        let (network, object) = (self.network(), || serde_json::from_slice::<Map<String, Value>>(line).ok());
         let message: Message = match serde_json::from_slice(line) {
             Ok(message) => message,
             Err(_) if line.trim_ascii().is_empty() => return,
-            Err(error) if serde_json::from_slice::<Map<String, Value>>(line).is_ok() => {
+            Err(_) if object().is_some_and(|object| object.contains_key(REPORT_FIELD)) => {
+                return self.run.record_line(&Node::current(), String::from_utf8_lossy(line).trim_end());
+            }
+            Err(error) if object().is_some() => {
                 let help = "A message has the strings `src` and `dest`, and a `body`.";
                 return refuse("malformed", &format!("printed a malformed message: {error}"), help);
             }
@@ -155,12 +163,13 @@ impl Relay {
     }
 
     /// Sends `init`, and `topology` if the workload has one. A node that has lost its memory needs both again.
-    async fn greet(&self) {
+    /// Returns whether the node has answered.
+    async fn greet(&self) -> bool {
         let (maelstrom, network) = (self.run.maelstrom(), self.network());
         let (name, names) =
             (network.name_of(self.node), Vec::from_iter(network.nodes.iter().map(|it| &it.0)));
         let mut greetings = vec![("init", json!({ "node_id": name, "node_ids": names }))];
-        if maelstrom.workload == MaelstromWorkload::Broadcast {
+        if maelstrom.workload == Some(MaelstromWorkload::Broadcast) {
             let neighbours = |node| maelstrom.settings.topology.neighbours(node, names.len()).into_iter();
             let entry =
                 |node: usize| (names[node].clone(), neighbours(node).map(|it| names[it].as_str()).collect());
@@ -174,11 +183,23 @@ impl Relay {
                     .into(),
             );
             if !self.await_answer(kind, id).await {
-                return;
+                return false;
             }
         }
         maelstrom.started.borrow_mut().insert(self.node);
         self.held.take().into_iter().flatten().for_each(|line| self.input.push(line));
+        true
+    }
+
+    /// Sends the ticks that the spec asks for. They spare a node its own timers and threads.
+    async fn tick(&self) {
+        let Some(period) = self.run.maelstrom().settings.tick else { return };
+        let line =
+            json!({ "src": STARTER, "dest": self.network().name_of(self.node), "body": { "type": "tick" } });
+        loop {
+            sleep(period).await;
+            self.input.push(line.to_string().into());
+        }
     }
 
     /// Returns whether the node gives the right answer to a greeting. If not, the run ends.
@@ -189,7 +210,6 @@ impl Relay {
             match timeout(GREETING_STEP, self.answers.pop()).await {
                 Ok(body) if body["in_reply_to"] == id && body["type"] == *expected => return true,
                 Ok(body) => stray = Some(body),
-
                 Err(_) => {}
             }
         }

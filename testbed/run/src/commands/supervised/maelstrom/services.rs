@@ -1,20 +1,28 @@
-//! The stores and the timestamp oracle that nodes can ask, after Maelstrom's `service.clj`.
+//! The stores and the timestamp oracle that nodes can ask, after Maelstrom's `service.clj`. `slow-kv` is our own.
 
 use std::collections::{BTreeMap, VecDeque};
+use std::rc::Rc;
+use std::time::Duration;
 
+use contract::Time;
 use program::net::Mailbox;
+use program::spawn;
+use program::time::sleep;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use serde_json::{Value, json};
 
-use super::network::{Message, Network};
+use super::network::Message;
+use crate::commands::supervised::CommandRun;
 
 /// How many states `seq-kv` keeps.
 const STATES: u64 = 32;
+/// The time that `slow-kv` takes for each byte of a value.
+const SLOW_BYTE: Duration = Duration::from_micros(100);
 
 /// Keys and values, in their latest [`STATES`].
 #[derive(Default)]
-struct Store {
+pub(super) struct Store {
     /// The number of the newest state.
     newest: u64,
     /// The values of each key, each with the first state that has it.
@@ -52,7 +60,7 @@ impl Store {
     }
 
     /// Carries out a request in the newest state.
-    fn apply(&mut self, request: &Value) -> Value {
+    pub(super) fn apply(&mut self, request: &Value) -> Value {
         let (reply, written) = self.try_in(self.newest, request);
         let Some(value) = written else { return reply };
         self.newest += 1;
@@ -67,7 +75,7 @@ impl Store {
 }
 
 #[derive(Default)]
-struct Services {
+pub(super) struct Services {
     linearizable: Store,
     sequential: Store,
     /// The latest state of `sequential` that each node has seen.
@@ -75,12 +83,16 @@ struct Services {
     /// Maelstrom's manual promises that they merge. Its code discards each merge, and nodes are written for that.
     replicas: [Store; 2],
     timestamps: u64,
+    pub(super) slow: Store,
+    /// The end of each node's latest transfer from or to `slow`.
+    busy_until: BTreeMap<String, Time>,
 }
 
 impl Services {
     fn answer(&mut self, Message { src, dest, mut body }: Message, rng: &mut impl Rng) -> Value {
         match dest.as_str() {
             "lin-kv" => self.linearizable.apply(&body),
+            "slow-kv" => self.slow.apply(&body),
             "seq-kv" => {
                 let (store, seen) = (&mut self.sequential, self.seen.entry(src).or_default());
                 *seen = rng.random_range(store.oldest().max(*seen)..=store.newest);
@@ -103,18 +115,38 @@ impl Services {
             _ => error(10, "lin-tso answers only ts"),
         }
     }
+
+    /// The time until `slow-kv` has moved a value for a node, after the node's earlier values.
+    fn transfer(&mut self, node: &str, bytes: usize, now: Time) -> Duration {
+        let end = self.busy_until.entry(node.to_owned()).or_insert(now);
+        *end = now.max(*end) + SLOW_BYTE * u32::try_from(bytes).unwrap_or(u32::MAX);
+        end.since(now)
+    }
 }
 
-pub(super) async fn serve(network: &Network, mut rng: ChaCha8Rng) {
-    let (mailbox, mut services) = (Mailbox::open(), Services::default());
+pub(super) async fn serve(run: Rc<CommandRun>, mut rng: ChaCha8Rng) {
+    let (mailbox, maelstrom) = (Rc::new(Mailbox::open()), run.maelstrom());
+    let value_bytes = |body: &Value| body.get("value").map_or(0, |value| value.to_string().len());
     loop {
-        let request = network.receive_message(&mailbox).await;
+        let request = maelstrom.network.receive_message(&mailbox).await;
         let (src, dest, id) = (request.dest.clone(), request.src.clone(), request.body["msg_id"].clone());
+        let written = (src == "slow-kv").then(|| value_bytes(&request.body));
+        let mut services = maelstrom.services.borrow_mut();
         let mut body = services.answer(request, &mut rng);
         body["in_reply_to"] = id;
         // A node may have passed on a greeting, whose sender has no machine.
-        if network.address(&dest).is_some() {
-            network.send(&mailbox, Message { src, dest, body });
+        if maelstrom.network.address(&dest).is_none() {
+            continue;
+        }
+        let delay = written.map(|written| services.transfer(&dest, written + value_bytes(&body), run.now()));
+        let (run, mailbox) = (Rc::clone(&run), Rc::clone(&mailbox));
+        let send = move || run.maelstrom().network.send(&mailbox, Message { src, dest, body });
+        match delay {
+            None => send(),
+            Some(delay) => drop(spawn(async move {
+                sleep(delay).await;
+                send();
+            })),
         }
     }
 }

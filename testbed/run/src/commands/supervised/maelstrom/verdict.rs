@@ -13,9 +13,9 @@ use crate::spec::{MaelstromSpec, MaelstromWorkload};
 
 /// Ends the history, and gathers the run's figures.
 pub(in super::super) fn report(run: &CommandRun) -> Option<MaelstromReport> {
-    let maelstrom = run.maelstrom.as_ref()?;
-    let history = maelstrom.history.get().map(|it| it.take(maelstrom.workload.model())).unwrap_or_default();
-    let has_set = matches!(maelstrom.workload, MaelstromWorkload::Broadcast | MaelstromWorkload::GSet);
+    let maelstrom = run.maelstrom.as_ref().filter(|it| it.workload.is_some())?;
+    let history = maelstrom.history.get().map(|it| it.take(maelstrom.workload().model())).unwrap_or_default();
+    let has_set = matches!(maelstrom.workload(), MaelstromWorkload::Broadcast | MaelstromWorkload::GSet);
     let [of_clients, of_servers] = maelstrom.network.counts.get();
     let set = has_set.then(|| SetStatistics::of(&history));
     Some(MaelstromReport { history, of_clients, of_servers, set, workload_verdict: None })
@@ -24,7 +24,7 @@ pub(in super::super) fn report(run: &CommandRun) -> Option<MaelstromReport> {
 pub(super) fn judge(run: &CommandRun, budget: Budget, recorder: &Recorder) -> Verdict {
     let (maelstrom, mut figures) =
         (run.maelstrom(), report(run).expect("the run speaks Maelstrom's protocol"));
-    let (model, history) = (maelstrom.workload.model(), &figures.history);
+    let (model, history) = (maelstrom.workload().model(), &figures.history);
     let (mut verdict, flaw) = match maelstrom.busy_clients.get() {
         0 => judge_recording(
             history,

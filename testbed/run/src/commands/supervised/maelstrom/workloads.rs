@@ -1,4 +1,4 @@
-//! The life of a client, and the operations of each workload but `kafka`.
+//! The life of a client, and the operations of each workload but `kafka` and `word-count`.
 
 use std::time::Duration;
 
@@ -10,6 +10,7 @@ use sim::rng::{Keys, Purpose};
 
 use super::client::{Client, KEY_MISSING, PRECONDITION_FAILED, ReplyField, RequestError};
 use super::kafka::Consumer;
+use super::word_count::run_job;
 use crate::arrivals::{Arrivals, arrivals_of_client, mean_gap};
 use crate::commands::supervised::CommandRun;
 use crate::plan::WorkloadPlan;
@@ -53,13 +54,14 @@ pub(super) async fn run_client(run: &CommandRun, me: ClientId, spec: &RunSpec, r
         let rng = &mut Keys::new(spec.seed).stream(Purpose::new("maelstrom"), me.0.into());
         rng.set_stream(arrival);
         client.arrival = arrival;
-        match maelstrom.workload {
+        match maelstrom.workload() {
             MaelstromWorkload::Kafka => consumer.operate(&mut client, rng).await,
             MaelstromWorkload::LinKv => operate_on_register(&mut client, plan, rng).await,
             MaelstromWorkload::TxnListAppend => transact(&mut client, "append", plan, rng).await,
             MaelstromWorkload::TxnRwRegister => transact(&mut client, "w", plan, rng).await,
             MaelstromWorkload::Echo => echo(&mut client, rng).await,
             MaelstromWorkload::UniqueIds => generate(&mut client).await,
+            MaelstromWorkload::WordCount => run_job(&mut client, rng).await,
             _ if rng.random_bool(plan.reads) => read(&mut client).await,
             _ => add(&mut client, rng).await,
         }
@@ -72,7 +74,7 @@ pub(super) async fn run_client(run: &CommandRun, me: ClientId, spec: &RunSpec, r
 /// Makes the final reads, if the workload has some.
 async fn finish(client: &mut Client<'_>, consumer: Consumer, at: Time) {
     use MaelstromWorkload::{Broadcast, GCounter, GSet, Kafka, PnCounter};
-    let workload = client.run.maelstrom().workload;
+    let workload = client.run.maelstrom().workload();
     if matches!(workload, Broadcast | GSet | GCounter | PnCounter | Kafka) {
         sleep_until(client.run, at).await;
         if workload == Kafka { consumer.catch_up(client).await } else { read(client).await }
@@ -100,7 +102,7 @@ async fn generate(client: &mut Client<'_>) {
 async fn add(client: &mut Client<'_>, rng: &mut impl Rng) {
     let maelstrom = client.run.maelstrom();
     let element = || Value::from(maelstrom.generator.borrow_mut().new_value());
-    let (f, field, value) = match maelstrom.workload {
+    let (f, field, value) = match maelstrom.workload() {
         MaelstromWorkload::Broadcast => ("broadcast", "message", element()),
         MaelstromWorkload::GSet => ("add", "element", element()),
         MaelstromWorkload::GCounter => ("add", "delta", rng.random_range(0..5).into()),
@@ -115,7 +117,7 @@ async fn add(client: &mut Client<'_>, rng: &mut impl Rng) {
 async fn read(client: &mut Client<'_>) {
     // Go writes an empty list as null, and Maelstrom's schemas accept that.
     let is_list = &|value: &Value| value.is_array() || value.is_null();
-    let field = match client.run.maelstrom().workload {
+    let field = match client.run.maelstrom().workload() {
         MaelstromWorkload::Broadcast => ReplyField("messages", "a list", is_list),
         MaelstromWorkload::GSet => ReplyField("value", "a list", is_list),
         _ => ReplyField("value", "a whole number", &Value::is_i64),
