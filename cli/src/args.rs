@@ -18,9 +18,10 @@ use crate::commands::budget::BudgetArgs;
 use crate::commands::compare;
 use crate::commands::doctor::DoctorArgs;
 use crate::commands::explain::ExplainArgs;
+use crate::commands::grade::GradeArgs;
 use crate::commands::hunt::HuntArgs;
 use crate::commands::maelstrom::args::MaelstromCommand;
-use crate::commands::new::node::Language;
+use crate::commands::new::NewArgs;
 use crate::commands::real::calibrate::CalibrateArgs;
 use crate::commands::real::cluster::ClusterArgs;
 use crate::commands::real::kv::KvArgs;
@@ -79,6 +80,8 @@ pub(crate) enum Command {
     /// Test nodes that were written for Maelstrom, with its flags
     #[command(subcommand)]
     Maelstrom(MaelstromCommand),
+    /// Grade your solution of a lab
+    Grade(GradeArgs),
     /// Check histories recorded by `run --history` or by other tools
     Check(CheckArgs),
     /// Work with recorded histories
@@ -510,34 +513,6 @@ pub(crate) struct ShrinkArgs {
 }
 
 #[derive(Debug, ClapArgs)]
-pub(crate) struct NewArgs {
-    /// The file or crate folder to create; - is stdout. Existing files are never overwritten
-    #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
-    pub(crate) file: PathBuf,
-    /// The scenario to copy; `seedbed list scenarios` shows the built-in ones
-    #[arg(long, value_name = "NAME", default_value = "template", value_hint = ValueHint::FilePath)]
-    pub(crate) from: PathBuf,
-    /// Write a crate instead: a service and its test
-    #[arg(long, group = "crate", conflicts_with = "from")]
-    pub(crate) program: bool,
-    /// Write a crate instead: a protocol and its test
-    #[arg(long, group = "crate", conflicts_with = "from")]
-    pub(crate) protocol: bool,
-    /// Write a crate instead: a service, custom clients and a model of correct answers
-    #[arg(long, group = "crate", conflicts_with = "from")]
-    pub(crate) workload: bool,
-    /// Write a folder instead: a scenario whose nodes run this command, and a client
-    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["from", "crate"])]
-    pub(crate) command: Option<String>,
-    /// Write a folder instead: a node that speaks Maelstrom's protocol
-    #[arg(long, value_name = "LANGUAGE", conflicts_with_all = ["from", "crate", "command"])]
-    pub(crate) node: Option<Language>,
-    /// The source of the new crate's `seedbed` dependency: a folder or a git URL; by default the source of this program
-    #[arg(long, value_name = "SOURCE", requires = "crate")]
-    pub(crate) seedbed: Option<String>,
-}
-
-#[derive(Debug, ClapArgs)]
 pub(crate) struct CompletionsArgs {
     /// The shell
     pub(crate) shell: Shell,
@@ -575,6 +550,7 @@ pub(crate) enum ListTopic {
     Monitors,
     Profiles,
     Bugs,
+    Labs,
 }
 
 #[cfg(test)]

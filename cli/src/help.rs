@@ -6,7 +6,7 @@ use clap::{Command, CommandFactory};
 
 use crate::args::Args;
 
-const GROUPS: [(&str, &[&str]); 6] = [
+const GROUPS: [(&str, &[&str]); 7] = [
     ("Find failures", &["run", "sweep", "hunt", "explore", "maelstrom"]),
     ("Understand a failure", &["replay", "shrink", "play", "explain"]),
     ("Measure", &["compare", "budget", "calibrate"]),
@@ -23,6 +23,7 @@ const GROUPS: [(&str, &[&str]); 6] = [
             "storage",
         ],
     ),
+    ("Learn", &["grade"]),
     ("Set up", &["new", "list", "doctor", "schema", "completions", "man"]),
 ];
 

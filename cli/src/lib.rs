@@ -10,9 +10,13 @@ mod file_kind;
 mod guests;
 mod help;
 mod interrupt;
+mod junit;
+mod labs;
+mod language;
 mod limits;
 mod lines;
 mod memory;
+mod node_program;
 mod panics;
 mod problem;
 mod progress_line;
@@ -26,6 +30,7 @@ mod values;
 mod version;
 mod views;
 mod wrap;
+mod xml;
 
 use std::io::{self, Write};
 use std::iter;
@@ -84,6 +89,7 @@ fn run() -> Exit {
         Command::Compare(args) => commands::compare::run(&args, &term),
         Command::Explore(args) => commands::explore::run(&args, &term),
         Command::Maelstrom(command) => commands::maelstrom::run(command, &term),
+        Command::Grade(args) => commands::grade::run(&args, &term),
         Command::Check(args) => commands::check::run(&args, &term),
         Command::History(HistoryCommand::Convert(args)) => commands::convert::run(&args, &term),
         Command::Serve(args) => commands::real::serve::run(*args),

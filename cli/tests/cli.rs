@@ -9,6 +9,8 @@ mod compare;
 mod fuzz;
 mod histories;
 mod hunt;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod labs;
 mod losses;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod maelstrom;

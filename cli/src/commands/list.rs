@@ -9,6 +9,7 @@ use testbed::{Bug, measure, scenario};
 
 use crate::args::{ListArgs, ListTopic};
 use crate::exit::Exit;
+use crate::labs::LABS;
 use crate::scenarios::{BUILT_IN, about};
 use crate::term::{OutputStream, Style, Terminal};
 
@@ -58,6 +59,7 @@ fn entries(topic: ListTopic) -> Vec<(String, String)> {
             .into_iter()
             .map(|(kind, name, about)| (format!("{kind} {name}"), about))
             .collect(),
+        ListTopic::Labs => LABS.iter().map(|lab| (lab.name.to_owned(), lab.about())).collect(),
         ListTopic::Bugs => Bug::all().map(|bug| (bug.name().to_owned(), bug.about().to_owned())).collect(),
     }
 }

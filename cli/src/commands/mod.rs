@@ -8,6 +8,7 @@ pub(crate) mod convert;
 pub(crate) mod doctor;
 pub(crate) mod explain;
 pub(crate) mod explore;
+pub(crate) mod grade;
 pub(crate) mod hunt;
 pub(crate) mod list;
 pub(crate) mod maelstrom;

@@ -1,19 +1,57 @@
 //! `seedbed new`: writes a scenario or a crate to start from.
 
 mod command;
-pub(crate) mod node;
+mod node;
+mod skeleton;
 mod start;
 
 use std::fs::File;
 use std::io::Write;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use crate::args::NewArgs;
+use clap::{Args, ValueHint};
+
 use crate::exit::Exit;
+use crate::labs::{self, Lab};
+use crate::language::Language;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::term::{OutputStream, Terminal};
 use crate::text::{myself, quoted};
+
+#[derive(Debug, Args)]
+pub(crate) struct NewArgs {
+    /// The file or crate folder to create; - is stdout. Existing files are never overwritten
+    #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
+    pub(crate) file: PathBuf,
+    /// The scenario to copy; `seedbed list scenarios` shows the built-in ones
+    #[arg(long, value_name = "NAME", default_value = "template", value_hint = ValueHint::FilePath)]
+    pub(crate) from: PathBuf,
+    /// Write a crate instead: a service and its test
+    #[arg(long, group = "crate", conflicts_with = "from")]
+    pub(crate) program: bool,
+    /// Write a crate instead: a protocol and its test
+    #[arg(long, group = "crate", conflicts_with = "from")]
+    pub(crate) protocol: bool,
+    /// Write a crate instead: a service, custom clients and a model of correct answers
+    #[arg(long, group = "crate", conflicts_with = "from")]
+    pub(crate) workload: bool,
+    /// Write a folder instead: a scenario whose nodes run this command, and a client
+    #[arg(long, value_name = "COMMAND", conflicts_with_all = ["from", "crate"])]
+    pub(crate) command: Option<String>,
+    /// Write a folder instead: a node that speaks Maelstrom's protocol
+    #[arg(long, value_name = "LANGUAGE", conflicts_with_all = ["from", "crate", "command"])]
+    pub(crate) node: Option<Language>,
+    /// Write a folder instead: the skeleton of a lab; `seedbed list labs` shows them
+    #[arg(long, value_name = "LAB", value_parser = labs::parser(), conflicts_with_all = ["from", "crate", "command", "node"])]
+    pub(crate) lab: Option<&'static Lab>,
+    /// The language of the skeleton
+    #[arg(long, value_name = "LANGUAGE", default_value = "rust", requires = "lab")]
+    pub(crate) language: Language,
+    /// The source of the new crate's `seedbed` dependency: a folder or a git URL; by default the source of this program
+    #[arg(long, value_name = "SOURCE", requires = "crate")]
+    pub(crate) seedbed: Option<String>,
+}
 
 /// Writes the scenario or crate. Never overwrites a file.
 pub(crate) fn run(args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -22,6 +60,9 @@ pub(crate) fn run(args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
     }
     if let Some(language) = args.node {
         return node::run(&args.file, language, term);
+    }
+    if let Some(lab) = args.lab {
+        return skeleton::run(&args.file, lab, args.language, term);
     }
     if let Some(template) = start::template(args) {
         return start::run(template, args, term);

@@ -21,7 +21,6 @@ pub(super) mod progress;
 mod summary;
 mod work;
 pub(super) mod workers;
-mod xml;
 
 use std::time::Duration;
 

@@ -14,7 +14,7 @@ fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
     Some(dir)
 }
 
-fn script(dir: &TestDir, name: &str, text: &str) {
+pub(crate) fn script(dir: &TestDir, name: &str, text: &str) {
     dir.write(name, text);
     fs::set_permissions(dir.0.join(name), fs::Permissions::from_mode(0o755)).expect("the script is ours");
 }
@@ -25,7 +25,7 @@ fn test(dir: &TestDir, flags: &str) -> CommandOutput {
     dir.command(&words).env("PATH", "/usr/bin:/bin").output().expect("seedbed should start").into()
 }
 
-fn build(dir: &TestDir, folder: &str, command: &str) {
+pub(crate) fn build(dir: &TestDir, folder: &str, command: &str) {
     let mut shell = Command::new("sh");
     shell.args(["-c", command]).current_dir(dir.0.join(folder)).env_remove("CARGO_TARGET_DIR");
     CommandOutput::from(shell.output().expect("sh should start")).exits(0);

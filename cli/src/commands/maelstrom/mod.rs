@@ -5,7 +5,6 @@
 //! ```
 
 pub(crate) mod args;
-mod program;
 mod results;
 mod scenario;
 mod settings;
@@ -61,7 +60,7 @@ fn test(args: TestArgs, term: &Terminal) -> Result<Exit, Problem> {
         term.write(OutputStream::Stderr, &format!("note        --{flag} has no effect: {why}\n"));
     }
     let settings = Settings::of(&args)?;
-    let text = scenario::text(&settings, &program::locate(&args.bin)?, &args.arguments);
+    let text = scenario::text(&settings, &crate::node_program::locate(&args.bin)?, &args.arguments);
     let changes = ScenarioChanges { set: args.set.clone(), ..ScenarioChanges::default() };
     let scenario = Scenario::parse("scenario.toml", &text, &changes.set)?;
     if args.print_scenario {

@@ -9,7 +9,7 @@ use toml::Value;
 
 use super::args::LatencyDistribution;
 use super::settings::Settings;
-use crate::text::quoted;
+use crate::node_program::cluster_keys;
 
 /// Stands for `--latency 0`. Maelstrom's threads and pipes take about this long, and nodes that answer each other for
 /// ever would otherwise stop the clock.
@@ -64,24 +64,9 @@ pub(super) fn text(settings: &Settings<'_>, program: &str, arguments: &[String])
 }
 
 fn cluster(settings: &Settings<'_>, program: &str, arguments: &[String]) -> Table {
-    let mut options = toml::Table::new();
-    // Braces may be placeholders in a command or a variable, but never in the value of an option.
-    let mut literal = |text: &str, plain: String| match text.contains('{') {
-        false => plain,
-        true => {
-            let name = format!("text-{}", options.len() + 1);
-            options.insert(name.clone(), text.into());
-            format!("{{{name}}}")
-        }
-    };
-    let words = [program].into_iter().chain(arguments.iter().map(String::as_str));
-    let command = Vec::from_iter(words.map(|word| literal(word, quoted(word)))).join(" ");
-    // `#!/usr/bin/env` must find the interpreter that the user's shell finds.
-    let path = std::env::var("PATH").ok().map(|path| literal(&path, path.clone()));
     let mut table = Table("[cluster]", Vec::new());
-    table.set("nodes", settings.nodes as i64).set("clients", settings.clients as i64).set("command", command);
-    table.1.extend(path.map(|path| ("environment", inline([("PATH", path.into())]))));
-    table.1.extend((!options.is_empty()).then_some(("options", options.into())));
+    table.set("nodes", settings.nodes as i64).set("clients", settings.clients as i64);
+    table.1.extend(cluster_keys(program, arguments));
     table.set("client", inline([("speaks", "maelstrom".into())]));
     table
 }

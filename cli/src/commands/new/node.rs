@@ -3,21 +3,11 @@
 use std::fs;
 use std::path::Path;
 
-use clap::ValueEnum;
-
 use crate::exit::Exit;
+use crate::language::Language;
 use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};
 use crate::text::{myself, quoted};
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
-pub(crate) enum Language {
-    Go,
-    #[value(name = "c++", alias = "cpp")]
-    Cpp,
-    Python,
-    Rust,
-}
 
 const MANIFEST: &str = r#"[package]
 name = "node"

@@ -6,7 +6,7 @@ use std::{env, fs, io, path};
 use serde_json::json;
 use testbed::registry;
 
-use crate::args::NewArgs;
+use super::NewArgs;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};

@@ -1,19 +1,17 @@
 //! A sweep as JUnit XML, with one test case per scenario.
-//!
-//! The file follows `junit-10.xsd` of Jenkins's xUnit plugin. `cargo xtask fleet schemas` validates it.
 
 use std::path::Path;
-use std::{fs, slice};
+use std::slice;
 
 use testbed::sweep::{ScenarioTotals, Sweep, SweepFinding};
 
 use super::notes::{self, SweepCaveat};
-use super::xml::XmlElement;
 use super::{SweepReport, finding, summary};
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::text::counted;
-use crate::views;
+use crate::xml::XmlElement;
+use crate::{junit, views};
 
 /// Writes the report that stays if the sweep never ends.
 pub(super) fn begin(path: &Path) -> Result<(), Problem> {
@@ -29,29 +27,14 @@ pub(super) fn write(report: &SweepReport<'_>, path: &Path) -> Result<(), Problem
 }
 
 fn save(cases: Vec<XmlElement>, report: Option<&SweepReport<'_>>, path: &Path) -> Result<(), Problem> {
-    let [skipped, errors, failures] = ["skipped", "error", "failure"]
-        .map(|status| cases.iter().filter(|case| case.has_child(status)).count());
-    // The JUnit schema does not allow a `skipped` attribute on the root element.
-    let root = XmlElement::new("testsuites")
-        .attribute("name", "seedbed")
-        .attribute("tests", cases.len())
-        .attribute("failures", failures)
-        .attribute("errors", errors);
-    let mut suite = XmlElement::new("testsuite")
-        .attribute("name", "sweep")
-        .attribute("tests", cases.len())
-        .attribute("skipped", skipped)
-        .attribute("errors", errors)
-        .attribute("failures", failures);
-    let mut properties = None;
-    if let Some(SweepReport { sweep, took, .. }) = report {
-        suite = suite.attribute("time", format!("{:.3}", took.as_secs_f64()));
+    let describe = |suite: XmlElement| {
+        let Some(SweepReport { sweep, took, .. }) = report else { return suite };
         let seeds =
             XmlElement::new("property").attribute("name", "seeds").attribute("value", &sweep.work.seeds);
-        properties = Some(XmlElement::new("properties").children([seeds]));
-    }
-    let document = root.children([suite.children(properties.into_iter().chain(cases))]).document();
-    document.and_then(|xml| fs::write(path, xml)).map_err(|error| Problem::Write(path.to_owned(), error))
+        let properties = XmlElement::new("properties").children([seeds]);
+        suite.attribute("time", format!("{:.3}", took.as_secs_f64())).children([properties])
+    };
+    junit::save("sweep", cases, describe, path)
 }
 
 /// The test case for an error that belongs to no scenario.

@@ -1,8 +1,10 @@
-//! Checks that `--bin` can start, because the kernel's own errors do not say why a script cannot.
+//! The program of `--bin`: a check that it can start, and the scenario's keys that run it.
 
 use std::fs::File;
 use std::io::Read;
 use std::path::Path;
+
+use toml::Value;
 
 use crate::problem::Problem;
 use crate::text::{one_line, quoted};
@@ -10,8 +12,9 @@ use crate::text::{one_line, quoted};
 /// Linux reads this much of a script's first line (`BINPRM_BUF_SIZE`).
 const HEAD_BYTES: u64 = 256;
 
-/// The absolute path of a node's program. As in Maelstrom, a bare name is a file of the current folder.
-pub(super) fn locate(bin: &Path) -> Result<String, Problem> {
+/// The absolute path of a node's program. As in Maelstrom, a bare name is a file of the current folder. This
+/// checks that it can start, because the kernel's own errors do not say why a script cannot.
+pub(crate) fn locate(bin: &Path) -> Result<String, Problem> {
     let refuse = |what: &str, help: &str| Problem::refused(format!("{}: {what}", bin.display()), help);
     let mut head = Vec::new();
     let read = File::open(bin).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
@@ -46,6 +49,28 @@ pub(super) fn locate(bin: &Path) -> Result<String, Problem> {
         ));
     }
     path.into_os_string().into_string().map_err(|_| refuse("its path is not UTF-8", "rename it"))
+}
+
+/// The keys of `[cluster]` that run a program with these arguments, exactly as they are.
+pub(crate) fn cluster_keys(program: &str, arguments: &[String]) -> Vec<(&'static str, Value)> {
+    let mut options = toml::Table::new();
+    // Braces may be placeholders in a command or a variable, but never in the value of an option.
+    let mut literal = |text: &str, plain: String| match text.contains('{') {
+        false => plain,
+        true => {
+            let name = format!("text-{}", options.len() + 1);
+            options.insert(name.clone(), text.into());
+            format!("{{{name}}}")
+        }
+    };
+    let words = [program].into_iter().chain(arguments.iter().map(String::as_str));
+    let command = Vec::from_iter(words.map(|word| literal(word, quoted(word)))).join(" ");
+    // `#!/usr/bin/env` must find the interpreter that the user's shell finds.
+    let path = std::env::var("PATH").ok().map(|path| literal(&path, path.clone()));
+    let environment = path.map(|path| toml::Table::from_iter([("PATH".to_owned(), path.into())]));
+    let tables = [("environment", environment), ("options", (!options.is_empty()).then_some(options))];
+    let tables = tables.into_iter().filter_map(|(key, table)| Some((key, table?.into())));
+    [("command", command.into())].into_iter().chain(tables).collect()
 }
 
 fn missing_interpreter(line: &str) -> Option<&str> {

@@ -5,7 +5,7 @@ use std::io;
 use quick_xml::Writer;
 use quick_xml::events::{BytesDecl, BytesText, Event};
 
-pub(super) struct XmlElement {
+pub(crate) struct XmlElement {
     name: &'static str,
     attributes: Vec<(&'static str, String)>,
     content: XmlContent,
@@ -17,29 +17,31 @@ enum XmlContent {
 }
 
 impl XmlElement {
-    pub(super) fn new(name: &'static str) -> Self {
+    pub(crate) fn new(name: &'static str) -> Self {
         Self { name, attributes: Vec::new(), content: XmlContent::Children(Vec::new()) }
     }
 
-    pub(super) fn attribute(mut self, name: &'static str, value: impl ToString) -> Self {
+    pub(crate) fn attribute(mut self, name: &'static str, value: impl ToString) -> Self {
         self.attributes.push((name, printable(&value.to_string())));
         self
     }
 
-    pub(super) fn text(self, text: &str) -> Self {
+    pub(crate) fn text(self, text: &str) -> Self {
         Self { content: XmlContent::Text(printable(text)), ..self }
     }
 
-    pub(super) fn children(self, children: impl IntoIterator<Item = Self>) -> Self {
-        Self { content: XmlContent::Children(children.into_iter().collect()), ..self }
+    /// Adds children after those that it has.
+    pub(crate) fn children(self, children: impl IntoIterator<Item = Self>) -> Self {
+        let earlier = if let XmlContent::Children(earlier) = self.content { earlier } else { Vec::new() };
+        Self { content: XmlContent::Children(earlier.into_iter().chain(children).collect()), ..self }
     }
 
-    pub(super) fn has_child(&self, name: &str) -> bool {
+    pub(crate) fn has_child(&self, name: &str) -> bool {
         matches!(&self.content, XmlContent::Children(children) if children.iter().any(|child| child.name == name))
     }
 
     /// An indented document with this element as its root.
-    pub(super) fn document(&self) -> io::Result<Vec<u8>> {
+    pub(crate) fn document(&self) -> io::Result<Vec<u8>> {
         let mut writer = Writer::new_with_indent(Vec::new(), b' ', 4);
         writer.write_event(Event::Decl(BytesDecl::new("1.0", Some("UTF-8"), None)))?;
         self.write(&mut writer)?;
