@@ -181,8 +181,13 @@ impl Zab {
         looking.heard.insert(from);
         // Resend the vote to a peer whose connection was closed, since the vote may have been lost with the connection.
         // Each election timeout disconnects silent peers. Without this resend, two servers that time out together could
-        // lose each other's votes for ever.
-        if looking.cut_off.remove(&from) && state == PeerState::Looking && round == self.round {
+        // lose each other's votes for ever. A peer that only asks may still be a voter in this server's membership.
+        let needs_vote = match state {
+            PeerState::Looking => round == self.round,
+            PeerState::Asking => self.group.votes(from),
+            PeerState::Resting | PeerState::Following | PeerState::Leading => false,
+        };
+        if looking.cut_off.remove(&from) && needs_vote {
             let notification = self.notification().expect("a server in an election must have a vote");
             fx.send(from, notification, None);
         }
