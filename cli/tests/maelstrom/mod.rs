@@ -227,8 +227,8 @@ fn flags_become_a_scenario_and_odd_ones_get_a_word() {
     for flags in ["--nemesis partitions", "--nodes c1", "--concurrency n", "--consistency-models prefix"] {
         test(&dir, &format!("--bin starter/node.py {flags}")).exits(254);
     }
-    dir.write("mixed.toml", printed.replace("txn-rw-register", "kv"));
-    assert!(dir.line("run mixed.toml").exits(2).err.contains("Maelstrom's clients do not run `kv`"));
+    dir.write("mixed.toml", printed.replace("txn-rw-register", "bank"));
+    assert!(dir.line("run mixed.toml").exits(2).err.contains("Maelstrom's clients do not run `bank`"));
     assert!(
         dir.line("run quickstart --set workload.kind=kafka").exits(2).err.contains("a workload of Maelstrom")
     );
