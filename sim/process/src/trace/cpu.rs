@@ -1,14 +1,8 @@
-//! The processor: instructions whose results differ between runs, and the core on which a run stays.
+//! The processor: instructions whose results differ between runs.
 
 use std::arch::x86_64::__cpuid_count;
-use std::cell::RefCell;
-use std::collections::BTreeMap;
-use std::rc::{Rc, Weak};
-use std::sync::{Mutex, PoisonError};
 
 use nix::libc::user_regs_struct;
-use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
-use nix::unistd::Pid;
 
 use super::page::SharedPage;
 
@@ -66,51 +60,4 @@ pub fn cpu_model() -> String {
 /// Whether the processor can trap `CPUID`. Otherwise guests see `RDRAND`, whose numbers do not repeat.
 pub fn can_hide_rdrand() -> bool {
     cpu_fact("flags").split(' ').any(|flag| flag == "cpuid_fault")
-}
-
-/// How many threads of this process are pinned to each core.
-static PINNED: Mutex<BTreeMap<usize, u32>> = Mutex::new(BTreeMap::new());
-
-thread_local! {
-    static CURRENT: RefCell<Weak<CorePin>> = const { RefCell::new(Weak::new()) };
-}
-
-/// Keeps this thread and the guests that it starts on one core. A stop then wakes no other core, which halves its cost.
-pub(crate) struct CorePin {
-    core: usize,
-    before: CpuSet,
-}
-
-impl CorePin {
-    /// The pin that the machines of this thread share. `None` if the kernel refuses, which only costs speed.
-    pub(crate) fn shared() -> Option<Rc<Self>> {
-        CURRENT.with_borrow(Weak::upgrade).or_else(|| {
-            let pin = Rc::new(Self::new().ok()?);
-            CURRENT.set(Rc::downgrade(&pin));
-            Some(pin)
-        })
-    }
-
-    fn new() -> nix::Result<Self> {
-        let (before, current) = (sched_getaffinity(Pid::from_raw(0))?, sched_getcpu()?);
-        let mut pinned = PINNED.lock().unwrap_or_else(PoisonError::into_inner);
-        let allowed = (0..CpuSet::count()).filter(|core| before.is_set(*core) == Ok(true));
-        let core = allowed.min_by_key(|core| (pinned.get(core).copied().unwrap_or(0), *core != current));
-        let (core, mut only) = (core.unwrap_or(current), CpuSet::new());
-        only.set(core)?;
-        sched_setaffinity(Pid::from_raw(0), &only)?;
-        *pinned.entry(core).or_default() += 1;
-        Ok(Self { core, before })
-    }
-}
-
-impl Drop for CorePin {
-    fn drop(&mut self) {
-        PINNED
-            .lock()
-            .unwrap_or_else(PoisonError::into_inner)
-            .entry(self.core)
-            .and_modify(|count| *count -= 1);
-        let _ = sched_setaffinity(Pid::from_raw(0), &self.before);
-    }
 }

@@ -4,14 +4,15 @@ pub(crate) mod core_file;
 mod cpu;
 mod elf;
 mod page;
+mod pin;
 mod spin;
 mod start;
 mod sys;
 mod tracee;
 mod vdso;
 
-pub(crate) use cpu::CorePin;
 pub use cpu::{can_hide_rdrand, cpu_model};
 pub(crate) use page::SharedPage;
+pub(crate) use pin::CorePin;
 pub(crate) use start::{USER_ID, WATCHDOG_PERIOD};
 pub(crate) use tracee::{SignalRecord, Stop, Tracee};
