@@ -32,7 +32,7 @@ pub(crate) struct Thread {
     /// The address of the word that is cleared and woken when the thread ends, or 0.
     pub(crate) clear_at_exit: Cell<u64>,
     /// The first thread of a process has exited, while others still run.
-    pub(crate) is_parked: Cell<bool>,
+    pub(crate) is_zombie: Cell<bool>,
     /// How many of its latest calls were polls that found nothing and were not to wait.
     pub(crate) empty_polls: Cell<u32>,
     has_ended: Cell<bool>,
@@ -42,14 +42,14 @@ pub(crate) struct Thread {
 impl Thread {
     /// Registers a stopped thread, and spawns its task.
     pub(crate) fn start(kernel: &Rc<Kernel>, id: i32, process: Rc<Process>, tracee: Tracee) -> Rc<Self> {
-        let (signals, clear_at_exit, is_parked, empty_polls, has_ended, waker) = Default::default();
+        let (signals, clear_at_exit, is_zombie, empty_polls, has_ended, waker) = Default::default();
         let thread = Rc::new(Self {
             id,
             process,
             tracee,
             signals,
             clear_at_exit,
-            is_parked,
+            is_zombie,
             empty_polls,
             has_ended,
             waker,

@@ -503,7 +503,12 @@ impl Nemesis {
         ground: &impl FaultTarget,
     ) -> Self {
         let recorder = RECORDER.with_borrow(Clone::clone);
-        Self::of_spec(&plan.into(), model, drift_bound, alarms, recorder, Box::new(Vec::new), ground)
+        let feeds = crate::nemesis::SystemFeeds {
+            alarms,
+            traps: Default::default(),
+            lock_holders: Box::new(Vec::new),
+        };
+        Self::of_spec(&plan.into(), model, drift_bound, feeds, recorder, ground)
     }
 }
 

@@ -18,7 +18,7 @@ use crate::judge::HistoryCheck;
 use crate::limit::{self, Ask, Exceeded, Unfinished};
 use crate::measure::Sample;
 use crate::measurements::Measurements;
-use crate::nemesis::{CallTraps, Nemesis, SharedAlarms, Wake};
+use crate::nemesis::{CallTraps, Nemesis, SharedAlarms, SystemFeeds, Wake};
 use crate::progress::OperationProgress;
 use crate::records::{Records, SharedRecords};
 use crate::report::{Finding, Latency, Report, Verdict};
@@ -170,12 +170,11 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
         let (model, drift_bound) = (system.failure_model(), system.clock_drift_bound());
-        let alarms = Rc::clone(&self.alarms);
+        let (alarms, traps) = (Rc::clone(&self.alarms), Rc::clone(&self.traps));
         let (records, recorder) = (Rc::clone(&self.records), self.recorder.clone());
         let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
-        let mut nemesis =
-            Nemesis::of_spec(&self.spec, model, drift_bound, alarms, recorder, lock_holders, &system);
-        nemesis.traps = Rc::clone(&self.traps);
+        let feeds = SystemFeeds { alarms, traps, lock_holders };
+        let mut nemesis = Nemesis::of_spec(&self.spec, model, drift_bound, feeds, recorder, &system);
         let mut expectations = MetricSnapshots::schedule(&self.spec, &system);
         let clock = self.world.clone();
         self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));

@@ -90,7 +90,7 @@ impl Call<'_> {
     pub(super) async fn exit_thread(&self, status: u64) -> Reply {
         let (kernel, thread) = (self.kernel, self.thread);
         let others = kernel.threads_of(&thread.process).into_iter().filter(|other| other.id != thread.id);
-        if others.into_iter().all(|other| other.is_parked.get()) {
+        if others.into_iter().all(|other| other.is_zombie.get()) {
             return self.exit_process(status);
         }
         let address = thread.clear_at_exit.get();
@@ -98,7 +98,7 @@ impl Call<'_> {
         kernel.futexes.wake(FutexKey { process: thread.process.id, address, is_shared: false }, 1, u32::MAX);
         // The real kernel reports the end of a process's first thread only with the last, so that thread just stays.
         if thread.id == thread.process.id {
-            thread.is_parked.set(true);
+            thread.is_zombie.set(true);
             return pending().await;
         }
         thread.tracee.exit();

@@ -89,8 +89,7 @@ pub struct Nemesis {
     in_force: BTreeMap<u32, Vec<ActiveFault>>,
     begun: u32,
     alarms: SharedAlarms,
-    /// The harness replaces them with those that its system feeds.
-    pub(crate) traps: Rc<RefCell<CallTraps>>,
+    traps: Rc<RefCell<CallTraps>>,
     /// Per fault: how many chances it had, and how often it fired.
     chances: BTreeMap<u32, (u64, u32)>,
     /// Per condition and node: how often it was reached.
@@ -105,6 +104,13 @@ pub struct Nemesis {
     recorder: Recorder,
 }
 
+/// The state that the system under test updates, and the nemesis reads.
+pub(crate) struct SystemFeeds {
+    pub(crate) alarms: SharedAlarms,
+    pub(crate) traps: Rc<RefCell<CallTraps>>,
+    pub(crate) lock_holders: LockHolderQuery,
+}
+
 impl Nemesis {
     /// Creates the nemesis of a run, given the system's failure model and clock drift bound. Schedules a wake-up for
     /// each timed entry.
@@ -112,9 +118,8 @@ impl Nemesis {
         spec: &RunSpec,
         model: FailureModel,
         drift_bound: Option<u32>,
-        alarms: SharedAlarms,
+        SystemFeeds { alarms, traps, lock_holders }: SystemFeeds,
         recorder: Recorder,
-        lock_holders: LockHolderQuery,
         system: &dyn FaultTarget,
     ) -> Self {
         let mut schedule = spec.schedule.clone();
@@ -144,7 +149,7 @@ impl Nemesis {
             in_force: BTreeMap::new(),
             begun: 0,
             alarms,
-            traps: Rc::default(),
+            traps,
             chances: BTreeMap::new(),
             reached: BTreeMap::new(),
             reboots: 0,
