@@ -578,6 +578,9 @@ impl KernelState {
             self.digest.event(DigestEventKind::Restart, [self.now.0, code]);
             self.trace(|_| format!("restart {node}"));
             self.show(|_| Sight::Restarted(node));
+            if self.is_linux {
+                self.cancel_writes(index);
+            }
         }
     }
 }

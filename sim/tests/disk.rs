@@ -8,7 +8,10 @@ use std::time::Duration;
 
 use contract::{Env, File, Fs, NodeId, OpenMode, Seed, Time};
 use seedbed_sim::config::WorldSettings;
-use seedbed_sim::{CrashReport, DiskConfig, Event, Latency, World, WorldConfig, disk_profile, net_profile};
+use seedbed_sim::fault::DiskStall;
+use seedbed_sim::{
+    CrashReport, DiskConfig, Event, Fault, Latency, World, WorldConfig, disk_profile, net_profile,
+};
 
 pub(crate) const NODE: NodeId = NodeId(1);
 
@@ -387,4 +390,26 @@ fn sync_of_a_file_covers_its_name_only_with_the_setting() {
     };
     assert_eq!(survivors(false), [[false, false], [true, false], [true, true]].into());
     assert_eq!(survivors(true), [[true, false], [true, true]].into());
+}
+
+#[test]
+fn stalled_write_of_a_killed_process_never_lands_after_the_restart_on_linux() {
+    let after_restart = |linux| {
+        let mut settings = WorldSettings::default();
+        settings.linux = linux;
+        let world = World::with_settings(&WorldConfig { nodes: 1, ..WorldConfig::default() }, &settings);
+        let (fs, stall) = (world.fs(NODE), world.inject(&Fault::DiskStall(DiskStall { node: NODE })));
+        start(&world, async move {
+            let file = fs.open("log", OpenMode::Create).await.expect("the file should be created");
+            file.write_at(0, b"late".to_vec()).await
+        });
+        assert_eq!(world.next(world.now() + Duration::from_secs(1)), None);
+        world.kill(NODE);
+        world.restart(NODE);
+        world.recover(stall);
+        assert_eq!(world.next(Time::FAR), None);
+        content(&world, "log").expect("the file should exist")
+    };
+    assert_eq!(after_restart(false), b"late");
+    assert_eq!(after_restart(true), b"");
 }

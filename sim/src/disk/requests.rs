@@ -8,7 +8,7 @@ use contract::{NodeId, Time};
 
 use super::device::{CompletionTime, DiskSpeedChange};
 use super::faults::{DiskFault, DiskFaultId, DiskFaults};
-use super::{DiskOperation, DiskRequest};
+use super::{DiskOperation, DiskRequest, WriteFate};
 use crate::digest::DigestEventKind;
 use crate::gate::HeldEvent;
 use crate::kernel::{Kernel, KernelState};
@@ -77,6 +77,18 @@ impl KernelState {
             return None;
         }
         waker
+    }
+
+    /// Voids the writes of a killed process that still wait for the disk, so that none lands among its successor's.
+    ///
+    /// On Linux, a process ends only after its call has returned. A fatal signal makes a buffered write return early
+    /// (`generic_perform_write` in `mm/filemap.c`).
+    pub(crate) fn cancel_writes(&mut self, node: u32) {
+        for (_, request) in self.requests.iter_mut().filter(|(_, request)| request.node == node) {
+            if let DiskOperation::Write { fate, .. } = &mut request.work {
+                *fate = WriteFate::Fails;
+            }
+        }
     }
 
     /// Starts a disk fault.
