@@ -21,6 +21,8 @@ impl Failure {
             ("40001" | "40P01" | "23505", _) => Self::Aborted(error.to_string()),
             // Clients race to change the schema. PostgreSQL reports some races in its catalogue as internal errors.
             ("42P07" | "42704" | "42710" | "XX000", _) if changes_schema => Self::Aborted(error.to_string()),
+            // A fault can delay a transaction until the server ends its session for a timeout.
+            ("25P03" | "25P04", _) => Self::Unavailable(error.to_string()),
             // A standby is read-only. The classes are of connections, rollbacks, resources, states, operators and I/O.
             ("25006", _) | (_, "08" | "40" | "53" | "55" | "57" | "58") => {
                 Self::Unavailable(error.to_string())
@@ -31,5 +33,19 @@ impl Failure {
                 Self::Violation(Finding { signature: format!("sql-error/{code}"), ..finding })
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn timeout_of_a_session_is_no_finding_unlike_other_errors_of_its_class() {
+        let is_finding = |code: &str| {
+            let error = QueryError::Server { code: code.to_owned(), message: String::new() };
+            matches!(Failure::of(error, "SELECT 1", false), Failure::Violation(_))
+        };
+        assert_eq!(["25P02", "25P03", "25P04"].map(is_finding), [true, false, false]);
     }
 }
