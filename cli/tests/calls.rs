@@ -64,3 +64,33 @@ fn answer_may_be_longer_than_a_line_of_output() {
     let run = dir.line("run c.toml --set workload.kv-1.value-size=100KiB --set budget.time=300ms").exits(0);
     has(&run.out, &["0 of unknown outcome"]);
 }
+
+/// It writes each value twice, and ignores a failed sync.
+const DEAF: &str = r#"
+import contextlib, json, os, sys
+log = open("log", "a+")
+os.fsync(os.open(".", os.O_RDONLY))
+log.seek(0)
+pairs = dict(json.loads(line)[:2] for line in log if line.endswith("]\n") and line[0] == "[" and "\0" not in line)
+for request in map(json.loads, sys.stdin):
+    if request["f"] == "put":
+        pairs[request["key"]] = request["value"]
+        print(json.dumps([request["key"], request["value"], request["value"]]), file=log, flush=True)
+        with contextlib.suppress(OSError):
+            os.fsync(log.fileno())
+    print(json.dumps({"type": "ok", "value": pairs.get(request["key"])}), flush=True)
+"#;
+
+#[test]
+fn evidence_names_each_lost_value_once_even_if_a_failed_sync_dropped_its_page() {
+    let faults = "[[fault]]\nkind = 'sync-error'\nat = '500ms'\nfor = '500ms'\nmanner = 'btrfs'\n\
+                  [[fault]]\nkind = 'crash'\nat = '900ms'\nrestart-after = '200ms'";
+    let Some(dir) = careless("failed-sync", faults) else { return };
+    dir.write("careless.py", DEAF);
+    let out = dir.line("run c.toml").exits(1).out;
+    has(&out, &["the fsync of that file failed at"]);
+    let mut losses = Vec::from_iter(out.lines().filter(|line| line.ends_with("and then lost:")));
+    let listed = losses.len();
+    losses.dedup();
+    assert!(listed > 0 && losses.len() == listed, "{out}");
+}

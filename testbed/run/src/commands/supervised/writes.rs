@@ -173,7 +173,11 @@ impl WriteLedger {
             .filter_map(|entry| Some((entry.file.as_ref()?.id(), Rc::clone(&entry.path))))
             .collect();
         ledger.names = disk.iter().map(|entry| Rc::clone(&entry.path)).collect();
-        ledger.unsynced.retain(|write| write.samples.iter().all(|sample| holds(disk, write.file, sample)));
+        ledger.unsynced.retain(|write| match write.sync {
+            // After a failed sync, the kernel may have dropped the pages, and not the node.
+            SyncState::Failed(_) => entry_of(disk, write.file).is_some(),
+            _ => write.samples.iter().all(|sample| holds(disk, write.file, sample)),
+        });
     }
 
     pub(super) fn after_down(&mut self, node: NodeId, at: Time, lost_power: bool, disk: &[DiskEntry]) {
@@ -183,7 +187,8 @@ impl WriteLedger {
             return;
         }
         let path = |file: &u64| format!("{DATA}/{}", ledger.paths[file]);
-        let mut described = BTreeSet::new();
+        // Only the first lost write of each file and of each value is described.
+        let (mut files, mut values) = (BTreeSet::new(), BTreeSet::new());
         for write in std::mem::take(&mut ledger.unsynced) {
             let UnsyncedWrite { len, offset, file, .. } = write;
             let missing_sync = match write.sync {
@@ -203,7 +208,7 @@ impl WriteLedger {
                 write.samples.iter().enumerate().filter(|(_, sample)| !holds(disk, file, sample))
             {
                 let is_at_risk = index > 0 && self.values[bytes].synced.len() < self.quorum;
-                if is_at_risk || index == 0 && described.insert(file) {
+                if is_at_risk && values.insert(bytes.clone()) || index == 0 && files.insert(file) {
                     self.losses.push(Loss {
                         at,
                         label: is_at_risk.then(|| bytes.clone()),
@@ -267,7 +272,9 @@ impl WriteLedger {
         let texts = finding.evidence.iter().chain([&finding.message]);
         let named =
             BTreeSet::from_iter(texts.flat_map(|text| value_labels(text.as_bytes())).map(|(_, label)| label));
-        let unwritten = Vec::from_iter(self.unwritten());
+        // A node may log only the changed bytes of a value. So a value in no file is a suspect only if the finding names it.
+        let is_named = |loss: &Loss| loss.label.as_deref().is_some_and(|label| named.contains(label));
+        let unwritten = Vec::from_iter(self.unwritten().filter(is_named));
         let rank = |loss: &Loss| match loss.label.as_deref() {
             Some(label) if named.contains(label) => 0,
             Some(label) if self.values[label].acknowledged.is_some() => 1,
