@@ -7,6 +7,15 @@ import time
 
 COPY = "pg_basebackup --username postgres --pgdata db -R --checkpoint fast --no-sync -X fetch".split()
 
-while subprocess.run([*COPY, "--host", sys.argv[1]]).returncode != 0:
+
+def copy() -> bool:
+    try:
+        # A server that loses power closes no connection, so the copy would wait for hours.
+        return subprocess.run([*COPY, "--host", sys.argv[1]], timeout=3).returncode == 0
+    except subprocess.TimeoutExpired:
+        return False
+
+
+while not copy():
     shutil.rmtree("db", ignore_errors=True)
     time.sleep(0.3)
