@@ -3,7 +3,7 @@
 use serde::Deserialize;
 
 use super::package::{Package, Registry};
-use super::search::Failure;
+use super::search::{self, Failure};
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -65,9 +65,7 @@ impl Finding {
 
     /// The arguments of the sweep that finds it.
     pub(super) fn arguments(&self) -> Vec<String> {
-        let row = self.rows.first().into_iter().map(|row| ["--row", row]);
-        let flags = row.chain(self.set.iter().map(|setting| ["--set", setting])).flatten();
-        [format!("real/{}", self.scenario())].into_iter().chain(flags.map(str::to_owned)).collect()
+        search::arguments(self.scenario(), self.rows.first().map(String::as_str), &self.set)
     }
 
     pub(super) fn matches(&self, failure: &Failure) -> bool {

@@ -120,6 +120,13 @@ impl fmt::Display for Search {
     }
 }
 
+/// The arguments of a sweep that choose a scenario below `real/`.
+pub(super) fn arguments(scenario: &str, row: Option<&str>, overrides: &[String]) -> Vec<String> {
+    let row = row.into_iter().map(|row| ["--row", row]);
+    let flags = row.chain(overrides.iter().map(|setting| ["--set", setting])).flatten();
+    [format!("real/{scenario}")].into_iter().chain(flags.map(str::to_owned)).collect()
+}
+
 /// The usual `PATH`, after a folder of programs.
 pub(crate) fn search_path(first: Option<PathBuf>) -> io::Result<OsString> {
     let usual = env::var_os("PATH").unwrap_or_default();

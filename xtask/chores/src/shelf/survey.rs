@@ -5,13 +5,14 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
-use super::search::Search;
+use super::search::{self, Search};
 use super::{Shelf, on_all_cores};
 
 /// One row of a scenario, with its share of the system's time.
 struct Part<'a> {
     scenario: &'a str,
     row: Option<String>,
+    overrides: &'a [String],
     bin: &'a Path,
     budget: Duration,
 }
@@ -25,12 +26,18 @@ pub(super) fn run(
 ) -> io::Result<bool> {
     let mut parts = Vec::new();
     for (name, bin) in installed {
-        let mut own = Vec::new();
-        for scenario in shelf.system(name)?.scenarios(name) {
+        let (system, mut own) = (shelf.system(name)?, Vec::new());
+        for scenario in system.scenarios(name) {
             own.extend(rows(root, scenario)?.into_iter().map(|row| (scenario, row)));
         }
         let budget = budget / own.len() as u32;
-        parts.extend(own.into_iter().map(|(scenario, row)| Part { scenario, row, bin, budget }));
+        parts.extend(own.into_iter().map(|(scenario, row)| Part {
+            scenario,
+            row,
+            overrides: system.overrides(scenario),
+            bin,
+            budget,
+        }));
     }
     let seedbed = crate::release::build(root)?;
     on_all_cores(&parts, |part| part.sweep(root, &seedbed, shelf))
@@ -49,8 +56,7 @@ pub(super) fn rows(root: &Path, scenario: &str) -> io::Result<Vec<Option<String>
 
 impl Part<'_> {
     fn sweep(&self, root: &Path, seedbed: &Path, shelf: &Shelf) -> io::Result<bool> {
-        let row = self.row.iter().flat_map(|row| ["--row".to_owned(), row.clone()]);
-        let arguments = Vec::from_iter([format!("real/{}", self.scenario)].into_iter().chain(row));
+        let arguments = search::arguments(self.scenario, self.row.as_deref(), self.overrides);
         let title = arguments.join(" ");
         let mut search = Search::new(root, seedbed, self.bin, arguments, self.scenario);
         let (mut explained, mut unexplained) = (BTreeMap::<&str, u64>::new(), String::new());

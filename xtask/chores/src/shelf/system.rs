@@ -1,5 +1,6 @@
 //! A system of `xtask/shelf/systems.toml`, and its installation with our drivers.
 
+use std::collections::BTreeMap;
 use std::os::unix::fs::{PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,6 +22,9 @@ pub(crate) struct System {
     /// Its scenarios below `real/`, if they differ from its name.
     #[serde(default)]
     scenarios: Vec<String>,
+    /// By scenario, the overrides that make a sweep run the shelf's version.
+    #[serde(default)]
+    set: BTreeMap<String, Vec<String>>,
     /// The package's own programs that the scenarios run.
     #[serde(default)]
     programs: Vec<String>,
@@ -38,6 +42,10 @@ impl System {
         } else {
             self.scenarios.iter().map(String::as_str).collect()
         }
+    }
+
+    pub(crate) fn overrides(&self, scenario: &str) -> &[String] {
+        self.set.get(scenario).map_or(&[], Vec::as_slice)
     }
 
     /// Installs a version of the system, and returns the folder of its programs. The drivers are built anew each time.

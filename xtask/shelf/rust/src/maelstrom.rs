@@ -1,7 +1,7 @@
 //! Runs a replica as a node of Maelstrom's protocol, with ticks and the workload `kv` (`docs/maelstrom.md`).
 
 use std::collections::BTreeMap;
-use std::io;
+use std::{fmt, io};
 
 use anyhow::Result;
 use serde::de::DeserializeOwned;
@@ -27,6 +27,12 @@ impl Request {
     pub fn apply(&self, pairs: &mut Pairs) -> Option<String> {
         pairs.extend(self.value.clone().map(|value| (self.key.clone(), value)));
         pairs.get(&self.key).cloned()
+    }
+}
+
+impl fmt::Display for Request {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "request {} of {}", self.id, self.client)
     }
 }
 
@@ -66,11 +72,14 @@ pub trait Replica: Sized {
     type Message: DeserializeOwned;
 
     fn start(network: Network) -> Result<Self>;
-    fn on_tick(&mut self);
+    /// A replica with threads and timers of its own needs neither this method nor `flush`.
+    fn on_tick(&mut self) {}
     fn on_message(&mut self, message: Self::Message) -> Result<()>;
     fn on_request(&mut self, request: Request) -> Result<()>;
     /// Persists, sends and applies all that the latest input has caused.
-    fn flush(&mut self) -> Result<()>;
+    fn flush(&mut self) -> Result<()> {
+        Ok(())
+    }
 }
 
 pub fn serve<R: Replica>() -> Result<()> {
