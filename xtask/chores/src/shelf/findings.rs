@@ -36,6 +36,8 @@ pub(super) struct Finding {
     /// A line of its evidence must contain this.
     #[serde(default)]
     evidence: String,
+    /// A fault of this kind must have struck.
+    fault: Option<String>,
 }
 
 /// Another version of a system. It may come from another package.
@@ -71,6 +73,7 @@ impl Finding {
     pub(super) fn matches(&self, failure: &Failure) -> bool {
         self.signatures.iter().any(|start| failure.signature.starts_with(start))
             && failure.lines.iter().any(|line| line.contains(&self.evidence))
+            && self.fault.iter().all(|kind| failure.faults.contains(kind))
     }
 
     /// Whether it can cause this failure of the shelf's version.
@@ -85,13 +88,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn finding_explains_only_its_own_scenario_row_signature_evidence_and_version() {
+    fn finding_explains_only_its_own_scenario_row_signature_evidence_fault_and_version() {
         let text = "name = 'a'\nsystem = 'db'\nrows = ['crash']\nsignatures = ['node-stopped']\nevidence = 'magic'\n";
         let explains = |more: &str, scenario, row, signature: &str, line: &str| {
             let finding: Finding =
                 toml::from_str(&format!("{text}{more}")).expect("the finding should parse");
-            let failure =
-                Failure { replay: "r".into(), signature: signature.into(), lines: vec![line.into()] };
+            let (lines, faults) = (vec![line.into()], vec!["kill".into()]);
+            let failure = Failure { replay: "r".into(), signature: signature.into(), lines, faults };
             finding.explains(scenario, Some(row), &failure)
         };
         assert!(explains("", "db", "crash", "node-stopped/1", "bad magic number"));
@@ -99,6 +102,8 @@ mod tests {
         assert!(!explains("", "db", "full", "node-stopped/1", "bad magic number"));
         assert!(!explains("", "db", "crash", "liveness", "bad magic number"));
         assert!(!explains("", "db", "crash", "node-stopped/1", "bad checksum"));
+        assert!(explains("fault = 'kill'", "db", "crash", "node-stopped/1", "bad magic number"));
+        assert!(!explains("fault = 'sync-error'", "db", "crash", "node-stopped/1", "bad magic number"));
         assert!(!explains("affected.version = '1'", "db", "crash", "node-stopped/1", "bad magic number"));
     }
 }

@@ -22,6 +22,8 @@ pub(crate) struct Failure {
     pub(crate) signature: String,
     /// The message and the evidence.
     pub(crate) lines: Vec<String>,
+    /// The kinds of the faults that struck.
+    pub(crate) faults: Vec<String>,
 }
 
 impl Failure {
@@ -31,10 +33,12 @@ impl Failure {
             (&replay["verdict"]["violation"], |it: &Value| it.as_str().unwrap_or_default().to_owned());
         let lines =
             [&finding["message"]].into_iter().chain(finding["evidence"].as_array().into_iter().flatten());
+        let fired = replay["fired"].as_array().into_iter().flatten();
         Ok(Self {
             replay: path.into(),
             signature: text(&finding["signature"]),
             lines: lines.map(text).collect(),
+            faults: fired.filter_map(|fault| fault["action"].get("kind")).map(text).collect(),
         })
     }
 }

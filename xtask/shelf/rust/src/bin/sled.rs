@@ -5,6 +5,14 @@ use shelf::store::{Change, Pair, Store, serve};
 
 struct Sled(sled::Db);
 
+impl Sled {
+    /// A write is visible before its flush, and stays visible if that fails. sled does not promise to keep it.
+    fn flushed(&self) -> Result<&sled::Db> {
+        self.0.flush()?;
+        Ok(&self.0)
+    }
+}
+
 impl Store for Sled {
     fn write(&self, changes: &[Change<'_>]) -> Result<()> {
         let mut batch = sled::Batch::default();
@@ -20,11 +28,11 @@ impl Store for Sled {
     }
 
     fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>> {
-        Ok(self.0.get(key)?.map(|value| value.to_vec()))
+        Ok(self.flushed()?.get(key)?.map(|value| value.to_vec()))
     }
 
     fn scan(&self, start: &[u8], end: &[u8]) -> Result<Vec<Pair>> {
-        self.0
+        self.flushed()?
             .range(start..end)
             .map(|pair| Ok(pair.map(|(key, value)| (key.to_vec(), value.to_vec()))?))
             .collect()
