@@ -15,6 +15,14 @@ pub(super) struct Findings {
     pub(super) weakness: Vec<Finding>,
 }
 
+impl Findings {
+    /// The first finding that can cause the failure. One that names its evidence goes before one that does not.
+    pub(super) fn cause(&self, scenario: &str, row: Option<&str>, failure: &Failure) -> Option<&Finding> {
+        let all = self.trophy.iter().chain(&self.weakness);
+        all.filter(|it| it.explains(scenario, row, failure)).min_by_key(|it| it.evidence.is_empty())
+    }
+}
+
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(super) struct Finding {
@@ -77,7 +85,7 @@ impl Finding {
     }
 
     /// Whether it can cause this failure of the shelf's version.
-    pub(super) fn explains(&self, scenario: &str, row: Option<&str>, failure: &Failure) -> bool {
+    fn explains(&self, scenario: &str, row: Option<&str>, failure: &Failure) -> bool {
         let is_of_row = row.is_none_or(|row| self.rows.iter().any(|own| own == row));
         self.affected.is_none() && self.scenario() == scenario && is_of_row && self.matches(failure)
     }
@@ -105,5 +113,18 @@ mod tests {
         assert!(explains("fault = 'kill'", "db", "crash", "node-stopped/1", "bad magic number"));
         assert!(!explains("fault = 'sync-error'", "db", "crash", "node-stopped/1", "bad magic number"));
         assert!(!explains("affected.version = '1'", "db", "crash", "node-stopped/1", "bad magic number"));
+    }
+
+    #[test]
+    fn cause_is_the_finding_with_matching_evidence_before_one_without_evidence() {
+        let text = "trophy = [{ name = 'wide', system = 'db', signatures = [''] }]
+            weakness = [{ name = 'narrow', system = 'db', signatures = [''], evidence = 'magic' }]";
+        let findings: Findings = toml::from_str(text).expect("the findings should parse");
+        let cause = |line: &str| {
+            let (lines, faults) = (vec![line.into()], Vec::new());
+            let failure = Failure { replay: "r".into(), signature: "output".into(), lines, faults };
+            findings.cause("db", None, &failure).map(|finding| finding.name.as_str())
+        };
+        assert_eq!(["bad magic", "bad checksum"].map(cause), [Some("narrow"), Some("wide")]);
     }
 }

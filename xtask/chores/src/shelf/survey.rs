@@ -65,8 +65,7 @@ impl Part<'_> {
             failures.extend(search.next(self.budget)?);
         }
         for failure in failures {
-            let mut known = shelf.findings.trophy.iter().chain(&shelf.findings.weakness);
-            match known.find(|finding| finding.explains(self.scenario, self.row.as_deref(), &failure)) {
+            match shelf.findings.cause(self.scenario, self.row.as_deref(), &failure) {
                 Some(finding) => *explained.entry(&finding.name).or_default() += 1,
                 None => {
                     unexplained +=
