@@ -6,6 +6,7 @@ mod against;
 mod bench;
 mod bugs;
 mod catch_up;
+mod cores;
 mod cost;
 mod coverage;
 mod dist;
@@ -76,12 +77,16 @@ enum Chore {
         /// How often each figure is measured; the median is printed.
         #[arg(long, default_value_t = 7)]
         runs: usize,
-        /// Build another commit too, and compare the whole program with it in one run.
-        #[arg(long, value_name = "REV", conflicts_with = "what")]
+        /// Build another commit too, and compare the whole program with it in one run. `bugs` and `build` default to
+        /// the latest release.
+        #[arg(long, value_name = "REV")]
         against: Option<String>,
         /// How many rows the storage engines have.
         #[arg(long, default_value_t = 1_000_000)]
         rows: u64,
+        /// With `bugs`: only bugs with this in their names.
+        #[arg(long, value_name = "TEXT")]
+        only: Vec<String>,
     },
     /// Compare the release build's instruction counts and each crate's code size with the recorded figures.
     Cost {
@@ -161,10 +166,16 @@ fn main() -> ExitCode {
         Chore::Matrix { seeds, kinds } => matrix::run(root, seeds, &kinds),
         Chore::Laws { of } => exit_code("laws", laws::run(root, of)),
         Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
-        Chore::Bench { what, runs, rows, against } => {
+        Chore::Bench { what, runs, rows, against, only } => {
             let peers = root.join("xtask/peers");
+            let other = against.as_deref().unwrap_or(release::LATEST);
             let measured = match what {
-                _ if let Some(revision) = &against => against::run(root, revision, runs),
+                bench::Suite::Bugs => against::bugs::run(root, other, runs, &only),
+                bench::Suite::Build => against::build::run(root, other),
+                bench::Suite::World if against.is_some() => against::runs::run(root, other, runs),
+                _ if against.is_some() => {
+                    Err(std::io::Error::other("`--against` goes with `world`, `bugs` or `build`"))
+                }
                 bench::Suite::World => {
                     bench::run(runs);
                     Ok(())

@@ -8,6 +8,9 @@ use serde_json::Value;
 
 use crate::process::output;
 
+/// The commit of the latest release, 0.2.0.
+pub(crate) const LATEST: &str = "cc2dbea";
+
 /// Checks a commit out below `target/against`, in a folder with its short name.
 pub(crate) fn checkout(root: &Path, revision: &str) -> io::Result<PathBuf> {
     let find = ["rev-parse", "--verify", "--quiet", &format!("{revision}^{{commit}}")];
@@ -23,21 +26,22 @@ pub(crate) fn checkout(root: &Path, revision: &str) -> io::Result<PathBuf> {
 
 /// Builds a checkout of any commit, and returns the path of its `seedbed` binary.
 pub(crate) fn build(tree: &Path) -> io::Result<PathBuf> {
-    output(&mut cargo_build(tree))?;
+    output(&mut cargo_build(tree, &tree.join("target")))?;
     Ok(tree.join("target/release/seedbed"))
 }
 
 /// Builds a checkout, and returns the name and rlib of each workspace crate that the binary links.
 pub(crate) fn libraries(tree: &Path) -> io::Result<Vec<(String, PathBuf)>> {
-    let messages = output(cargo_build(tree).arg("--message-format=json-render-diagnostics"))?;
+    let messages =
+        output(cargo_build(tree, &tree.join("target")).arg("--message-format=json-render-diagnostics"))?;
     let messages = messages.lines().map(serde_json::from_str).collect::<Result<Vec<Value>, _>>()?;
     Ok(messages.iter().filter_map(workspace_library).collect())
 }
 
-fn cargo_build(tree: &Path) -> Command {
+pub(crate) fn cargo_build(tree: &Path, target: &Path) -> Command {
     let mut cargo = Command::new("cargo");
     cargo.args(["build", "--release", "--locked", "--quiet", "--package", "seedbed-cli"]);
-    cargo.arg("--target-dir").arg(tree.join("target")).current_dir(tree);
+    cargo.arg("--target-dir").arg(target).current_dir(tree);
     cargo
 }
 

@@ -8,10 +8,8 @@ use contract::NodeId;
 use rig::client::{Connection, Reply};
 use rig::cluster::{Cluster, Launch};
 
-use crate::release::{build, checkout};
+use crate::release::{LATEST, build, checkout};
 
-/// The commit of Seedbed 0.2.0.
-const RELEASE: &str = "cc2dbea";
 /// The writes of one phase. They outrun the log, and their values make a snapshot of several chunks.
 const PHASE_WRITES: u32 = 5000;
 const VALUE_BYTES: usize = 500;
@@ -22,7 +20,7 @@ type Outcome<T> = Result<T, Box<dyn Error>>;
 
 /// Upgrades a cluster for each protocol, and a single server for each engine. `from` is the older `seedbed`.
 pub(crate) fn run(root: &Path, from: Option<PathBuf>) -> Outcome<()> {
-    let old = from.map_or_else(|| build(&checkout(root, RELEASE)?), Ok)?;
+    let old = from.map_or_else(|| build(&checkout(root, LATEST)?), Ok)?;
     let new = build(root)?;
     let clusters =
         [("raft", "lsm"), ("multi-paxos", "btree"), ("zab", "lsm"), ("vr", "lsm")].map(|it| (3, it));

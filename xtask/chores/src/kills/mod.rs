@@ -1,14 +1,12 @@
 //! `cargo xtask kills`: counts the planted bugs that a sweep or a hunt of a general swarm finds.
 
-mod search;
+pub(crate) mod search;
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::Command;
-use std::sync::Mutex;
-use std::thread;
 
 use self::search::{Kill, Method, Target};
+use crate::cores::on_all_cores;
 
 /// The bugs of version 0.2.0 come first in `seedbed list bugs`.
 const RELEASED_BUGS: usize = 121;
@@ -40,32 +38,25 @@ fn known_misses() -> impl Iterator<Item = (&'static str, &'static str)> {
     MISSES.lines().filter_map(|line| line.split_once('\t'))
 }
 
+/// Why no general swarm shows a bug, if that is known.
+pub(crate) fn miss_reason(bug: &str) -> Option<&'static str> {
+    known_misses().find(|(name, _)| *name == bug).map(|(_, reason)| reason)
+}
+
 pub(crate) fn run(root: &Path, args: &KillsArgs) -> io::Result<()> {
     let program = args.program.as_ref().map_or_else(|| crate::release::build(root), std::fs::canonicalize)?;
-    let bugs = crate::process::output(Command::new(&program).args(["list", "bugs"]))?;
-    let is_wanted = |bug: &str| args.only.is_empty() || args.only.iter().any(|part| bug.contains(part));
-    let targets = bugs.lines().filter_map(Target::parse).enumerate();
-    let queue = Mutex::new(targets.filter(|(_, target)| is_wanted(&target.bug)));
-    let work = || {
-        let next = || queue.lock().expect("no worker panics with the lock").next();
-        let outcomes =
-            std::iter::from_fn(next).map(|(index, target)| measure(&program, args, index, &target));
-        outcomes.collect::<io::Result<Vec<_>>>()
-    };
+    let mut targets = Vec::from_iter(Target::all(&program)?.into_iter().enumerate());
+    targets.retain(|(_, target)| target.is_named_by(&args.only));
     println!("| bug | swarm | sweep, CPU seconds | hunt, CPU seconds | finding, or why there is none |");
     println!("|---|---|---|---|---|");
-    let cores = thread::available_parallelism()?.get();
-    let outcomes: io::Result<Vec<_>> = thread::scope(|scope| {
-        let workers = Vec::from_iter((0..cores).map(|_| scope.spawn(work)));
-        workers.into_iter().map(|worker| worker.join().expect("a worker should not panic")).collect()
-    });
-    println!("\n{}", summary(&Vec::from_iter(outcomes?.into_iter().flatten())));
+    let outcomes = on_all_cores(&targets, |(index, target)| measure(&program, args, *index, target))?;
+    println!("\n{}", summary(&outcomes));
     Ok(())
 }
 
 /// Searches for one bug in both ways, and prints its row.
 fn measure(program: &Path, args: &KillsArgs, index: usize, target: &Target) -> io::Result<Outcome> {
-    let reason = known_misses().find(|(bug, _)| *bug == target.bug).map(|(_, reason)| reason);
+    let reason = miss_reason(&target.bug);
     let search = |method| match reason {
         Some(_) if args.only.is_empty() => Ok(None),
         _ => target.search(program, method, args.seed, args.seconds),

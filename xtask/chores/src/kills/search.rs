@@ -11,32 +11,42 @@ use wait4::Wait4;
 const SQL_SWARM: &str = "sql/swarm --row lists";
 
 /// A planted bug, and the general swarm that runs its code.
-pub(super) struct Target {
-    pub(super) bug: String,
+pub(crate) struct Target {
+    pub(crate) bug: String,
     /// A built-in scenario, and its row.
-    pub(super) swarm: &'static str,
+    pub(crate) swarm: &'static str,
 }
 
 #[derive(Clone, Copy)]
-pub(super) enum Method {
+pub(crate) enum Method {
     Sweep,
     Hunt,
 }
 
 /// The first finding of a search.
-pub(super) struct Kill {
-    pub(super) signature: String,
+pub(crate) struct Kill {
+    pub(crate) signature: String,
     /// Processor time.
-    pub(super) seconds: f64,
+    pub(crate) seconds: f64,
 }
 
 impl Target {
-    /// Reads a line of `seedbed list bugs`.
-    pub(super) fn parse(line: &str) -> Option<Self> {
-        let (bug, places) = line.split_once(':')?.0.split_once(' ')?;
-        let swarm = match places.trim() {
+    /// The planted bugs of a `seedbed`, in its order.
+    pub(crate) fn all(program: &Path) -> io::Result<Vec<Self>> {
+        let bugs = crate::process::output(Command::new(program).args(["list", "bugs"]))?;
+        let has_sql = bugs.lines().filter_map(places).any(|(_, places)| places == "sql");
+        Ok(bugs.lines().filter_map(places).map(|(bug, places)| Self::new(bug, places, has_sql)).collect())
+    }
+
+    /// Whether the bug's name contains one of the parts. No parts name every bug.
+    pub(crate) fn is_named_by(&self, parts: &[String]) -> bool {
+        parts.is_empty() || parts.iter().any(|part| self.bug.contains(part))
+    }
+
+    fn new(bug: &str, places: &str, has_sql: bool) -> Self {
+        let swarm = match places {
             // The bug needs a deleted key, and `percolator/swarm` deletes none.
-            _ if bug == "deletion-passed-over" => SQL_SWARM,
+            _ if bug == "deletion-passed-over" && has_sql => SQL_SWARM,
             "multi-paxos" | "paxos, multi-paxos" => "multi-paxos/swarm",
             "zab" => "zab/swarm",
             "vr" => "vr/swarm",
@@ -45,11 +55,11 @@ impl Target {
             "placement" | "sql" => SQL_SWARM,
             _ => "raft/swarm",
         };
-        Some(Self { bug: bug.to_owned(), swarm })
+        Self { bug: bug.to_owned(), swarm }
     }
 
     /// Searches on one thread, and so for at most `seconds` of processor time.
-    pub(super) fn search(
+    pub(crate) fn search(
         &self,
         program: &Path,
         method: Method,
@@ -82,6 +92,11 @@ impl Target {
         }
         Ok(Some(Kill { signature, seconds }))
     }
+}
+
+/// Reads a line of `seedbed list bugs`: the bug, and the places that have it.
+fn places(line: &str) -> Option<(&str, &str)> {
+    line.split_once(':')?.0.split_once(' ').map(|(bug, places)| (bug, places.trim()))
 }
 
 /// Whether a search in this folder has saved a run that also fails on the correct code. A usual claim saves none.

@@ -11,9 +11,8 @@ pub(crate) mod trophies;
 
 use std::collections::BTreeMap;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
-use std::{fs, io, thread};
+use std::{fs, io};
 
 use serde::de::DeserializeOwned;
 
@@ -86,21 +85,6 @@ pub(crate) fn run(root: &Path, options: &ShelfArgs) -> io::Result<bool> {
     options
         .sweep
         .map_or(Ok(true), |seconds| survey::run(root, &shelf, &installed, Duration::from_secs(seconds)))
-}
-
-/// Does all jobs, and returns whether all have passed.
-fn on_all_cores<J: Sync>(jobs: &[J], work: impl Fn(&J) -> io::Result<bool> + Sync) -> io::Result<bool> {
-    let (next, cores) = (AtomicUsize::new(0), thread::available_parallelism()?.get());
-    let worker = || {
-        let own = std::iter::from_fn(|| jobs.get(next.fetch_add(1, Ordering::Relaxed)));
-        own.map(&work).try_fold(true, |all, passed| passed.map(|passed| all && passed))
-    };
-    thread::scope(|scope| {
-        let workers = Vec::from_iter((0..cores).map(|_| scope.spawn(worker)));
-        workers
-            .into_iter()
-            .try_fold(true, |all, it| Ok(it.join().expect("a worker should not panic")? && all))
-    })
 }
 
 #[cfg(test)]

@@ -5,8 +5,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
+use super::Shelf;
 use super::search::{self, Search};
-use super::{Shelf, on_all_cores};
+use crate::cores::on_all_cores;
 
 /// One row of a scenario, with its share of the system's time.
 struct Part<'a> {
@@ -40,7 +41,9 @@ pub(super) fn run(
         }));
     }
     let seedbed = crate::release::build(root)?;
-    on_all_cores(&parts, |part| part.sweep(root, &seedbed, shelf))
+    Ok(on_all_cores(&parts, |part| part.sweep(root, &seedbed, shelf))?
+        .into_iter()
+        .all(|has_passed| has_passed))
 }
 
 /// `None` stands for a scenario without rows.

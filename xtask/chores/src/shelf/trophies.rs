@@ -4,9 +4,10 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use super::Shelf;
 use super::findings::{Finding, Release};
 use super::search::{Failure, Search};
-use super::{Shelf, on_all_cores};
+use crate::cores::on_all_cores;
 
 /// A fixed version gets this many times the CPU time of the find, but at least [`CONTROL_MIN`].
 const CONTROL_FACTOR: u32 = 3;
@@ -46,7 +47,9 @@ pub(crate) fn run(root: &Path, options: &TrophyArgs) -> io::Result<bool> {
         return Err(io::Error::other("no bug has such a name; docs/trophies.md lists them"));
     }
     let (seedbed, budget) = (crate::release::build(root)?, Duration::from_secs(options.seconds));
-    on_all_cores(&trials, |trial| trial.run(root, &seedbed, budget))
+    Ok(on_all_cores(&trials, |trial| trial.run(root, &seedbed, budget))?
+        .into_iter()
+        .all(|has_passed| has_passed))
 }
 
 impl Trial<'_> {

@@ -1,24 +1,14 @@
-//! Compares this tree with another commit. The two binaries alternate on the same work, so their ratio holds even when
-//! the machine's speed drifts.
+//! `cargo xtask bench --against`: the time and memory of whole runs and sweeps.
 
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 
-use wait4::Wait4;
-
+use super::measure;
 use crate::bench;
-use crate::release::{build, checkout};
-
-/// The resources that one run of a program used.
-#[derive(Clone, Copy)]
-struct ResourceUsage {
-    /// Processor time, in milliseconds.
-    cpu: f64,
-    /// The most memory that the process held, in MiB.
-    memory: f64,
-}
+use crate::process::output;
+use crate::release::{LATEST, build, checkout};
 
 /// One kind of work: its name and the arguments of `seedbed` for it.
 struct Workload {
@@ -26,31 +16,42 @@ struct Workload {
     arguments: Vec<String>,
 }
 
-/// The workloads to compare. Both programs get the scenarios of the older tree, since it may not know newer keys.
-fn workloads(older: &Path, scratch: &Path) -> io::Result<Vec<Workload>> {
+/// The workloads to compare. Both programs get the scenarios of `released`, which both can read.
+fn workloads(released: &Path, other: &Path, scratch: &Path) -> io::Result<Vec<Workload>> {
     let idle = scratch.join("idle.toml");
     let busy = scratch.join("busy.toml");
     fs::write(&idle, bench::raft_scenario(0.0, 600))?;
     fs::write(&busy, bench::raft_scenario(100.0, 60))?;
-    let scenario = |file: &str| older.join("scenarios").join(file);
+    let scenario = |file: &str| released.join("scenarios").join(file);
     let run = |name, file: PathBuf| Workload {
         name,
         arguments: ["run", &file.to_string_lossy(), "--seed", "1"].map(str::to_owned).to_vec(),
     };
-    let sweep = |name, file: PathBuf| Workload {
+    let sweep = |name, file: PathBuf, seeds| Workload {
         name,
-        arguments: ["sweep", &file.to_string_lossy(), "--seeds", "0..50", "--jobs", "1"]
+        arguments: ["sweep", &file.to_string_lossy(), "--seeds", seeds, "--jobs", "1"]
             .map(str::to_owned)
             .to_vec(),
     };
-    Ok(vec![
+    let mut workloads = vec![
         run("Raft, 5 nodes, idle, 600 s", idle),
         run("Raft on LSM and NVMe, 100 writes/s, 60 s", busy),
         run("quickstart", scenario("quickstart.toml")),
         run("transactions' quickstart", scenario("percolator/quickstart.toml")),
-        sweep("50 seeds of Raft's swarm", scenario("raft/swarm.toml")),
-        sweep("50 seeds of ZAB's swarm", scenario("zab/swarm.toml")),
-    ])
+        sweep("50 seeds of Raft's swarm", scenario("raft/swarm.toml"), "0..50"),
+        sweep("50 seeds of ZAB's swarm", scenario("zab/swarm.toml"), "0..50"),
+        sweep("5 seeds of the transactions' swarm", scenario("percolator/swarm.toml"), "0..5"),
+    ];
+    // No release runs commands yet, so this scenario comes from the other commit.
+    let etcd = other.join("scenarios/real/etcd.toml");
+    if etcd.exists() && Command::new("etcd").arg("--version").output().is_ok() {
+        let mut workload = run("three etcd servers without faults", etcd);
+        workload.arguments.extend(["--set", "swarm.on=0"].map(str::to_owned));
+        workloads.push(workload);
+    } else {
+        println!("etcd is left out: it is not installed, or the other commit has no scenario for it");
+    }
+    Ok(workloads)
 }
 
 /// Builds `revision` and this tree. Prints this tree's time and memory as ratios to those of `revision`.
@@ -58,11 +59,14 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
     let (other, scratch) = (checkout(root, revision)?, root.join("target/against"));
     let short = other.file_name().unwrap_or_default().to_string_lossy();
     let (old, new) = (build(&other)?, build(root)?);
+    // That is the latest release, unless the other commit is older.
+    let base = output(Command::new("git").current_dir(root).args(["merge-base", LATEST, revision]))?;
+    let workloads = workloads(&checkout(root, &base)?, &other, &scratch)?;
 
     println!("this tree : {short}, each pair in turn, median (least to most) of {runs}; below 1 is better");
     println!("{:<42} {:>8} {:>6} {:>22} {:>22}", "", "CPU ms", "MiB", "CPU time", "memory");
-    for Workload { name, arguments } in workloads(&other, &scratch)? {
-        let once = |program: &Path| measure(program, &arguments, &scratch);
+    for Workload { name, arguments } in workloads {
+        let once = |program: &Path| measure(Command::new(program).args(&arguments).current_dir(&scratch));
         // Warm the page cache with one unmeasured run of each binary.
         once(&old)?;
         once(&new)?;
@@ -83,16 +87,4 @@ fn spread(figures: impl Iterator<Item = f64>) -> (f64, f64, f64) {
     let mut figures: Vec<f64> = figures.collect();
     figures.sort_by(f64::total_cmp);
     (figures[0], figures[figures.len() / 2], figures[figures.len() - 1])
-}
-
-fn measure(program: &Path, arguments: &[String], scratch: &Path) -> io::Result<ResourceUsage> {
-    let mut command = Command::new(program);
-    command.args(arguments).current_dir(scratch).stdout(Stdio::null()).stderr(Stdio::null());
-    let ended = command.spawn()?.wait4()?;
-    if !ended.status.success() {
-        let arguments = arguments.join(" ");
-        return Err(io::Error::other(format!("{} {arguments}: {}", program.display(), ended.status)));
-    }
-    let cpu = (ended.rusage.utime + ended.rusage.stime).as_secs_f64() * 1e3;
-    Ok(ResourceUsage { cpu, memory: ended.rusage.maxrss as f64 / f64::from(1 << 20) })
 }
