@@ -1,7 +1,9 @@
-//! Exits with an error message when memory runs out. The standard library would abort with a backtrace.
+//! Counts the blocks, and exits with an error message when memory runs out. The standard library would abort with a backtrace.
 
 use std::alloc::{GlobalAlloc, Layout};
 use std::io::Write;
+
+use crate::held::count;
 
 /// An allocator, and the function to call when an allocation fails.
 pub(crate) struct CheckedAllocator<A>(pub(crate) A, pub(crate) fn());
@@ -20,19 +22,23 @@ impl<A> CheckedAllocator<A> {
 #[expect(unsafe_code, reason = "GlobalAlloc is an unsafe trait; see the SAFETY comment")]
 unsafe impl<A: GlobalAlloc> GlobalAlloc for CheckedAllocator<A> {
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        count(layout.size(), 0);
         // SAFETY: in all four methods, the caller's guarantees are exactly those that `A` requires.
         self.checked(unsafe { self.0.alloc(layout) })
     }
 
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
+        count(0, layout.size());
         unsafe { self.0.dealloc(block, layout) }
     }
 
     unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        count(layout.size(), 0);
         self.checked(unsafe { self.0.alloc_zeroed(layout) })
     }
 
     unsafe fn realloc(&self, block: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        count(size, layout.size());
         self.checked(unsafe { self.0.realloc(block, layout, size) })
     }
 }

@@ -1,45 +1,21 @@
-//! Measures the memory that a thread holds, so that its work can be stopped when it uses too much.
+//! Counts the memory that a thread holds, so that its work can be stopped when it uses too much.
 
-/// The bytes in live blocks that this thread allocated. The cost grows with the heap: about ten microseconds for a
-/// hundred megabytes. Returns 0 under Miri, which cannot run C.
-#[must_use]
-pub fn held() -> u64 {
-    #[cfg(miri)]
-    return 0;
-    #[cfg(not(miri))]
-    by_area::sum()
+use std::cell::Cell;
+
+thread_local! {
+    static HELD: Cell<u64> = const { Cell::new(0) };
 }
 
-#[cfg(not(miri))]
-mod by_area {
-    use std::ffi::c_void;
+/// The bytes that this thread has allocated, less those that it has freed. The count stops at 0 if the thread frees the
+/// blocks of others.
+#[must_use]
+pub fn held() -> u64 {
+    HELD.get().saturating_sub(crate::recycling::kept_bytes() as u64)
+}
 
-    use libmimalloc_sys::{mi_heap_area_t, mi_heap_get_default, mi_heap_t, mi_heap_visit_blocks};
-
-    /// Sums mimalloc's per-area counts, so that allocations need no counter of their own.
-    #[expect(unsafe_code, reason = "calls a C function; see the SAFETY comment")]
-    pub(super) fn sum() -> u64 {
-        let mut bytes = 0_u64;
-        // SAFETY: a thread may visit its own heap (mimalloc.h, `mi_heap_visit_blocks`), and the default heap belongs to
-        // the calling thread. `add` neither allocates nor frees, so the heap does not change during the visit.
-        // `bytes` outlives the call, and only `add` accesses it meanwhile.
-        unsafe { mi_heap_visit_blocks(mi_heap_get_default(), false, Some(add), (&raw mut bytes).cast()) };
-        bytes
-    }
-
-    /// Adds one area. Its `used` is a number of blocks (heap.c, `_mi_heap_area_init`).
-    #[expect(unsafe_code, reason = "a callback for C; see the SAFETY comment")]
-    unsafe extern "C" fn add(
-        _: *const mi_heap_t,
-        area: *const mi_heap_area_t,
-        _: *mut c_void,
-        _: usize,
-        bytes: *mut c_void,
-    ) -> bool {
-        // SAFETY: mimalloc keeps `area` valid during this call, and `bytes` points to the `u64` in `sum`.
-        unsafe { *bytes.cast::<u64>() += (*area).used as u64 * (*area).full_block_size as u64 };
-        true
-    }
+#[inline]
+pub(crate) fn count(allocated: usize, freed: usize) {
+    HELD.set(HELD.get().wrapping_add(allocated as u64).saturating_sub(freed as u64));
 }
 
 #[cfg(all(test, not(miri)))]

@@ -6,6 +6,7 @@ mod checked;
 #[cfg(not(miri))]
 mod direct;
 mod held;
+mod recycling;
 
 #[cfg(not(miri))]
 use crate::direct::Mimalloc as Backend;
@@ -16,6 +17,9 @@ use std::alloc::System as Backend;
 pub use crate::held::held;
 
 use crate::checked::CheckedAllocator;
+use crate::recycling::RecyclingAllocator;
+
+static BACKEND: CheckedAllocator<Backend> = CheckedAllocator(Backend, checked::exit);
 
 #[global_allocator]
-static ALLOCATOR: CheckedAllocator<Backend> = CheckedAllocator(Backend, checked::exit);
+static ALLOCATOR: RecyclingAllocator = RecyclingAllocator;
