@@ -317,9 +317,21 @@ fn replay_reproduces_the_recorded_run_or_reports_that_it_differs() {
 #[test]
 fn sweep_stops_at_max_failures() {
     let dir = TestDir::new("enough");
-    let ran = dir.run(&["sweep", "small.toml", "--seeds", "0..", "--set", IMPOSSIBLE, "--max-failures", "1"]);
+    let ran = dir.run(&[
+        "sweep",
+        "small.toml",
+        "--seeds",
+        "0..",
+        "--set",
+        IMPOSSIBLE,
+        "--max-failures",
+        "1",
+        "--jobs",
+        "1",
+    ]);
     let ran = ran.exits(1);
-    assert!(ran.out.contains("--max-failures is reached; seeds done: 0.."), "{}", ran.out);
+    assert!(ran.out.contains("--max-failures is reached; seeds done: 0"), "{}", ran.out);
+    assert!(ran.out.contains(": 1 run in "), "no run should begin after the failure: {}", ran.out);
 }
 
 #[cfg(unix)]

@@ -29,13 +29,18 @@ pub(crate) fn is_due_at(index: u64, is_violation: bool) -> bool {
     is_violation || index.is_multiple_of(EVERY)
 }
 
-/// Repeats a run of a sweep. The first few repeats are traced and recorded, and their texts are formatted.
+/// Whether a sweep of so many seeds [watches](watched) its repeat at this index.
+///
+/// That takes as long as three runs. So a long sweep begins with its second repeat, and reaches an early failure sooner.
+pub(crate) fn is_watched_at(index: u64, seeds: u64) -> bool {
+    let first = u64::from(seeds > EVERY);
+    index.is_multiple_of(EVERY) && (first..first + WATCHED_REPEATS).contains(&(index / EVERY))
+}
+
+/// Repeats a run with a trace and a recording, and formats their texts.
 ///
 /// Replays and reports do that with a failure. They would be worthless if it changed the run, or panicked.
-pub(crate) fn watched<T>(spec: &RunSpec, index: u64, run: impl FnOnce(RunContext) -> T) -> T {
-    if index >= WATCHED_REPEATS * EVERY || !index.is_multiple_of(EVERY) {
-        return run(RunContext::default());
-    }
+pub(crate) fn watched<T>(spec: &RunSpec, run: impl FnOnce(RunContext) -> T) -> T {
     let keep = Keep { events: WATCHED_EVENTS, ..Keep::default() };
     let recorder = Recorder::new(Timeline::new(&spec.system.name, spec.world.nodes, keep));
     let mut context = RunContext::tracing(Some(Box::new(|_| ())));
@@ -111,5 +116,16 @@ impl fmt::Display for Difference {
             )?,
         }
         f.write_str(include_str!("twice.txt"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_sweep_watches_a_repeat_and_a_long_one_spares_its_first_seed() {
+        let watched = |seeds| Vec::from_iter((0..seeds).filter(|index| is_watched_at(*index, seeds)));
+        assert_eq!([1, 50, 51, 1000].map(watched), [vec![0], vec![0], vec![50], vec![50, 100, 150, 200]]);
     }
 }

@@ -94,7 +94,9 @@ impl RunRecord {
         let mut record = run(RunContext::default());
         let is_violation = matches!(record.outcome, Outcome::Violation { .. });
         if record.digest.is_some() && twice::is_due_at(task.seed_index, is_violation) {
-            match twice::watched(&spec, task.seed_index, run) {
+            let is_watched = twice::is_watched_at(task.seed_index, work.seeds.len());
+            let second = if is_watched { twice::watched(&spec, run) } else { run(RunContext::default()) };
+            match second {
                 second @ Self { digest: None, .. } => record = second,
                 second => record.unstable = !record.agrees_with(&second),
             }

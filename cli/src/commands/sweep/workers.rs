@@ -42,16 +42,24 @@ pub(crate) fn run(
         let (sender, results) = mpsc::sync_channel(QUEUED_MAX);
         let until_stop = iter::from_fn(|| if stop.load(Ordering::Relaxed) { None } else { tasks.next() });
         let pool = scope.spawn(move || {
-            let send = |task, result| sender.send((task, result)).is_err();
+            let send = |task, result: Result<RunRecord, _>| {
+                // A failure may end the sweep, but its replay takes as long as several runs. So its worker waits until
+                // the receipt is dropped.
+                let is_failure = result.as_ref().is_ok_and(|record| record.finding().is_some());
+                let (receipt, taken) = is_failure.then(mpsc::channel::<()>).unzip();
+                let is_over = sender.send((task, result, receipt)).is_err();
+                let _ = taken.map(|taken| taken.recv());
+                is_over
+            };
             work.run(until_stop, &ThreadPool::of(jobs), || limits.watch(), send);
         });
         loop {
-            note(match results.recv_timeout(TICK) {
-                Ok((task, Ok(record))) => take(Some((task, record))),
-                Ok((_, Err(error))) => Err(error.into()),
-                Err(RecvTimeoutError::Timeout) => take(None),
+            match results.recv_timeout(TICK) {
+                Ok((task, Ok(record), _receipt)) => note(take(Some((task, record)))),
+                Ok((_, Err(error), _)) => note(Err(error.into())),
+                Err(RecvTimeoutError::Timeout) => note(take(None)),
                 Err(RecvTimeoutError::Disconnected) => break,
-            });
+            }
         }
         // Join explicitly to keep a worker's panic message. `thread::scope` would replace it with a generic one.
         pool.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
