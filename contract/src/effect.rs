@@ -218,7 +218,9 @@ impl<R: Replica> Effects<R> {
         theirs.last_token = self.last_token;
         let done = act(theirs);
         self.last_token = theirs.last_token;
-        self.list.extend(theirs.list.drain(..).map(translate));
+        if !theirs.list.is_empty() {
+            self.list.extend(theirs.list.drain(..).map(translate));
+        }
         done
     }
 

@@ -4,6 +4,7 @@ use std::fmt;
 use std::ops::AddAssign;
 use std::rc::Rc;
 
+use crate::boxed::{BoxedFuture, boxed};
 use crate::figure::Figure;
 use crate::fs::{Fs, FsError};
 
@@ -247,6 +248,14 @@ pub trait ReadStore {
     }
     /// The value of a key.
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError>;
+    /// [`ReadStore::get_in`] behind a pointer. A store whose futures are boxed anyway returns its own.
+    fn get_boxed<'a>(
+        &'a self,
+        family: Family,
+        key: &'a [u8],
+    ) -> BoxedFuture<'a, Result<Option<Vec<u8>>, EngineError>> {
+        boxed(|| self.get_in(family, key))
+    }
     /// Calls `pair` with the first `limit` pairs of a range, in the range's order, and returns their number. Keys and
     /// values are borrowed, so copy them to keep them. An error may occur after some pairs were visited.
     async fn visit(

@@ -13,7 +13,9 @@ macro_rules! id {
 
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, concat!($prefix, "{}"), self.0)
+                // A trace is full of ids, and `write!` takes three times as long.
+                f.write_str($prefix)?;
+                f.write_str(itoa::Buffer::new().format(self.0))
             }
         }
     };

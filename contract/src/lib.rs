@@ -13,6 +13,7 @@
 //! assert_eq!(Index::ZERO.next(), Index(1));
 //! ```
 
+mod boxed;
 pub mod bug;
 pub mod bytes;
 mod effect;
@@ -32,6 +33,7 @@ pub mod replica;
 pub mod service;
 pub mod time;
 
+pub use boxed::{BoxedFuture, boxed};
 pub use bug::{Bug, Bugs};
 pub use bytes::Bytes;
 pub use engine::{

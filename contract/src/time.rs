@@ -31,6 +31,7 @@ impl Time {
 impl Add<Duration> for Time {
     type Output = Self;
 
+    #[inline]
     fn add(self, duration: Duration) -> Self {
         Self(self.0.saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)))
     }
@@ -48,6 +49,11 @@ impl Sub<Time> for Time {
 
 impl fmt::Display for Time {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{:09}s", self.0 / 1_000_000_000, self.0 % 1_000_000_000)
+        // Each line of a trace has a time, and `write!` pads slowly. So an added second supplies the leading zeros.
+        const SECOND: u64 = 1_000_000_000;
+        let [mut whole, mut fraction] = [itoa::Buffer::new(); 2];
+        let parts =
+            [whole.format(self.0 / SECOND), ".", &fraction.format(SECOND + self.0 % SECOND)[1..], "s"];
+        parts.into_iter().try_for_each(|part| f.write_str(part))
     }
 }

@@ -54,9 +54,13 @@ impl Clock {
     }
 
     /// Like `wait`, but never too short on this clock. Rounding twice loses less than two nanoseconds.
+    #[inline]
     pub(crate) fn wait_at_least(&self, duration: Duration) -> Duration {
-        let lost = if self.drift_ppb == 0 || duration.is_zero() { 0 } else { 2 };
-        self.wait(duration + Duration::from_nanos(lost))
+        if self.drift_ppb == 0 || duration.is_zero() {
+            duration
+        } else {
+            self.wait(duration + Duration::from_nanos(2))
+        }
     }
 
     /// Sets the clock forward, or back: at most to its zero.

@@ -162,12 +162,6 @@ pub(crate) fn bytes_hash(bytes: &[u8]) -> u64 {
 /// A [`Hasher`] without random state, the same on every platform.
 struct ContentHasher(u64);
 
-/// Eight bytes as a number.
-#[inline]
-fn word_at(bytes: &[u8]) -> u64 {
-    u64::from_le_bytes(bytes.try_into().expect("a word is read from exactly eight bytes"))
-}
-
 impl Hasher for ContentHasher {
     #[inline]
     fn finish(&self) -> u64 {
@@ -191,12 +185,10 @@ impl Hasher for ContentHasher {
         }
         let (words, tail) = rest.as_chunks::<8>();
         for word in words {
-            self.write_u64(word_at(word));
+            self.write_u64(u64::from_le_bytes(*word));
         }
         if !tail.is_empty() {
-            let mut last = [0; 8];
-            last[..tail.len()].copy_from_slice(tail);
-            self.write_u64(word_at(&last));
+            self.write_u64(tail.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)));
         }
         // Hash the length too, so that trailing zeros change the hash.
         self.write_u64(bytes.len() as u64);

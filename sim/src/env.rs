@@ -3,19 +3,17 @@
 use std::future::Future;
 use std::hash::Hash;
 use std::ops::RangeInclusive;
-use std::pin::Pin;
 use std::rc::Rc;
-use std::task::{Context, Poll};
 use std::time::Duration;
 
 use contract::{Address, Env, StreamId, Time, TimerId, WireSize};
 
 use crate::clock::Clock;
 use crate::digest::DigestEventKind;
-use crate::kernel::{Incarnation, Kernel};
+use crate::kernel::Incarnation;
 use crate::latency::nanos;
 use crate::network::stream::StreamDirection;
-use crate::slab::SlabTicket;
+use crate::sleep::Sleep;
 use crate::world::WorldInner;
 
 /// [`contract::Env`] in a simulated world, for one incarnation of an endpoint. After that incarnation ends, only the
@@ -37,23 +35,21 @@ impl<M> SimEnv<M> {
     }
 
     /// Sleeps in simulated time, counted from this call. Never completes if the incarnation ends first.
+    #[inline]
     pub fn sleep(&self, duration: Duration) -> Sleep {
         self.sleep_by(|clock| clock.wait(duration))
     }
 
     /// Sleeps for at least `duration` on the endpoint's clock. Under drift, [`SimEnv::sleep`] may end two nanoseconds
     /// early, and a caller that then sleeps for the remainder may loop for ever.
+    #[inline]
     pub fn sleep_out(&self, duration: Duration) -> Sleep {
         self.sleep_by(|clock| clock.wait_at_least(duration))
     }
 
+    #[inline]
     fn sleep_by(&self, wait: impl FnOnce(&Clock) -> Duration) -> Sleep {
-        let kernel = Rc::clone(&self.inner.kernel);
-        let deadline = {
-            let state = kernel.state.borrow();
-            state.now + wait(&state.endpoints[self.owner.endpoint as usize].clock)
-        };
-        Sleep { kernel, owner: self.owner, deadline, stage: SleepState::Awake }
+        Sleep::new(&self.inner.kernel, self.owner, wait)
     }
 
     /// Whether the endpoint is paused. Its tasks then do not run, unless another executor runs them.
@@ -152,83 +148,6 @@ impl<M: Clone + Hash + WireSize + 'static> Env<M> for SimEnv<M> {
             if let Some(sleep) = sleep {
                 sleep.await;
             }
-        }
-    }
-}
-
-/// The future of [`SimEnv::sleep`].
-#[must_use = "a sleep does nothing unless it is awaited"]
-pub struct Sleep {
-    kernel: Rc<Kernel>,
-    owner: Incarnation,
-    deadline: Time,
-    stage: SleepState,
-}
-
-/// The state of a [`Sleep`].
-enum SleepState {
-    /// It was not polled yet.
-    Awake,
-    /// It is registered with the world until its deadline.
-    Asleep(SlabTicket),
-    Over,
-}
-
-impl Sleep {
-    /// Moves the end to a reading of the endpoint's [monotonic clock](SimEnv::steady). A finished sleep starts again.
-    pub fn reset(mut self: Pin<&mut Self>, deadline: impl Into<Time>) {
-        let this = &mut *self;
-        let (sleeper, deadline) = {
-            let state = &mut *this.kernel.state.borrow_mut();
-            let clock = &state.endpoints[this.owner.endpoint as usize].clock;
-            let deadline =
-                state.now + clock.wait_at_least(deadline.into().since(clock.read_steady(state.now)));
-            match std::mem::replace(&mut this.stage, SleepState::Awake) {
-                SleepState::Asleep(ticket) => (state.sleepers.remove(ticket), deadline),
-                SleepState::Awake | SleepState::Over => (None, deadline),
-            }
-        };
-        this.deadline = deadline;
-        // The task that waits must poll again, or the new deadline would never be queued.
-        sleeper.into_iter().for_each(|sleeper| sleeper.waker.wake());
-    }
-}
-
-impl Future for Sleep {
-    type Output = ();
-
-    #[inline]
-    fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<()> {
-        let this = &mut *self;
-        let state = &mut *this.kernel.state.borrow_mut();
-        if !state.is_alive(this.owner) {
-            return Poll::Pending;
-        }
-        match this.stage {
-            SleepState::Awake => {
-                let deadline = this.deadline.max(state.now);
-                this.stage = SleepState::Asleep(state.sleep(this.owner, deadline, context.waker().clone()));
-                return Poll::Pending;
-            }
-            SleepState::Asleep(ticket) => {
-                if let Some(sleeper) = state.sleepers.get_mut(ticket) {
-                    sleeper.waker.clone_from(context.waker());
-                    return Poll::Pending;
-                }
-                this.stage = SleepState::Over;
-            }
-            SleepState::Over => {}
-        }
-        Poll::Ready(())
-    }
-}
-
-impl Drop for Sleep {
-    #[inline]
-    fn drop(&mut self) {
-        if let SleepState::Asleep(ticket) = self.stage {
-            let sleeper = self.kernel.state.borrow_mut().sleepers.remove(ticket);
-            drop(sleeper);
         }
     }
 }

@@ -213,7 +213,7 @@ impl KernelState {
         let endpoint = match topic {
             QueuedEventKind::Timer => self.timers.endpoint(ticket),
             QueuedEventKind::Sleep => match self.sleepers.get_mut(ticket) {
-                Some(sleeper) => sleeper.endpoint,
+                Some(sleeper) => sleeper.owner.endpoint,
                 None => return false,
             },
             _ => return false,

@@ -1,6 +1,7 @@
 //! The part of a world that is independent of the message type: state, tasks and event handling. All handles share it.
 
 use std::cell::{Cell, RefCell};
+use std::fmt::Write as _;
 use std::ops::RangeInclusive;
 use std::task::Waker;
 use std::time::Duration;
@@ -22,11 +23,12 @@ use crate::network::stream::{Connections, StreamDirection};
 use crate::network::{Network, code};
 use crate::old_datagrams::OldDatagrams;
 use crate::queue::{EventQueue, QueuedEventKind};
-use crate::rng::{Keys, Purpose, philox, up_to};
+use crate::rng::{Keys, Purpose, TieBreaks, philox, up_to};
 use crate::slab::{Slab, SlabTicket};
+use crate::sleep::Sleeper;
 use crate::stats::{CrashReport, WorldStats};
 use crate::tap::{Sight, Tap};
-use crate::task::{BoxedTask, TaskExecutor, TaskInfo};
+use crate::task::{BoxedTask, TaskExecutor};
 use crate::timer::Timers;
 use crate::world::FlushCallback;
 
@@ -46,13 +48,18 @@ pub(crate) struct Endpoint {
     /// Since when it is paused, and whether its clock stands still.
     pub(crate) paused: Option<(Time, bool)>,
     timer_key: u64,
-    sleep_key: u64,
+    pub(crate) sleep_ties: TieBreaks,
     task_key: u64,
-    sleeps: u64,
     spawned: u32,
 }
 
 impl Endpoint {
+    /// Whether this incarnation of it is up.
+    #[inline]
+    pub(crate) fn runs(&self, incarnation: Incarnation) -> bool {
+        self.incarnation == incarnation.number && self.is_up()
+    }
+
     fn new(address: Address, config: &WorldConfig, keys: &Keys) -> Self {
         let code = code(address);
         let clock = match address {
@@ -73,9 +80,8 @@ impl Endpoint {
             frozen: Duration::ZERO,
             paused: None,
             timer_key: keys.key(Purpose::TIMER, code),
-            sleep_key: keys.key(Purpose::SLEEP, code),
+            sleep_ties: TieBreaks::new(keys.key(Purpose::SLEEP, code)),
             task_key: keys.key(Purpose::TASK, code),
-            sleeps: 0,
             spawned: 0,
         }
     }
@@ -90,17 +96,6 @@ impl Endpoint {
 pub(crate) struct Incarnation {
     pub(crate) endpoint: u32,
     pub(crate) number: u32,
-}
-
-/// A sleeping task.
-#[derive(Debug)]
-pub(crate) struct SleepingTask {
-    pub(crate) endpoint: u32,
-    number: u32,
-    deadline: Time,
-    /// How long the endpoint's clock had stood still when the deadline was set.
-    frozen: Duration,
-    pub(crate) waker: Waker,
 }
 
 /// A break point that was reached, with the tasks whose disk operations wait for it.
@@ -121,7 +116,7 @@ pub(crate) struct KernelState {
     pub(crate) endpoints: Vec<Endpoint>,
     pub(crate) network: Network,
     pub(crate) timers: Timers,
-    pub(crate) sleepers: Slab<SleepingTask>,
+    pub(crate) sleepers: Slab<Sleeper>,
     pub(crate) disks: Vec<Disk>,
     pub(crate) requests: Slab<DiskRequest>,
     pub(crate) requests_made: u64,
@@ -246,8 +241,7 @@ impl Kernel {
                 philox(state.endpoints[endpoint as usize].task_key, state.now.0, position)
             });
             let Some(task) = task else { return };
-            let TaskInfo { endpoint, number, .. } = *task.metadata();
-            self.state.borrow_mut().task_runs(endpoint, number);
+            self.state.borrow_mut().task_runs(task.endpoint, task.number);
             task.run();
         }
     }
@@ -287,6 +281,7 @@ impl Kernel {
 
 impl KernelState {
     /// An endpoint's index.
+    #[inline]
     pub(crate) fn index(&self, address: Address) -> u32 {
         let nodes = self.disks.len();
         let index = match address {
@@ -299,6 +294,7 @@ impl KernelState {
         index.unwrap_or_else(|| panic!("endpoint {address} does not exist in this world")) as u32
     }
 
+    #[inline]
     pub(crate) fn incarnation(&self, address: Address) -> Incarnation {
         let endpoint = self.index(address);
         Incarnation { endpoint, number: self.endpoints[endpoint as usize].incarnation }
@@ -307,15 +303,14 @@ impl KernelState {
     /// Whether an incarnation is the present one, and up.
     #[inline]
     pub(crate) fn is_alive(&self, incarnation: Incarnation) -> bool {
-        let endpoint = &self.endpoints[incarnation.endpoint as usize];
-        endpoint.incarnation == incarnation.number && endpoint.is_up()
+        self.endpoints[incarnation.endpoint as usize].runs(incarnation)
     }
 
     /// Replaces the keys of events. Those of lasting properties stay: clocks, weather, slow spells and file positions.
     pub(crate) fn reseed(&mut self, keys: Keys) {
         for endpoint in &mut self.endpoints {
             endpoint.timer_key = keys.key(Purpose::TIMER, endpoint.code);
-            endpoint.sleep_key = keys.key(Purpose::SLEEP, endpoint.code);
+            endpoint.sleep_ties.reseed(keys.key(Purpose::SLEEP, endpoint.code));
             endpoint.task_key = keys.key(Purpose::TASK, endpoint.code);
         }
         self.timers.reseed(self.now, &mut self.queue, |endpoint| self.endpoints[endpoint as usize].timer_key);
@@ -337,11 +332,15 @@ impl KernelState {
     #[inline]
     pub(crate) fn trace(&mut self, line: impl FnOnce(&Self) -> String) {
         if self.sink.is_some() {
-            let line = format!("{} {}", self.now, line(self));
-            if let Some(sink) = &mut self.sink {
-                sink(&line);
-            }
+            self.write_trace(line(self));
         }
+    }
+
+    #[cold]
+    fn write_trace(&mut self, text: String) {
+        let mut line = String::with_capacity(text.len() + 32);
+        let _ = write!(line, "{} {text}", self.now);
+        self.sink.iter_mut().for_each(|sink| sink(&line));
     }
 
     pub(crate) fn address(&self, endpoint: u32) -> Address {
@@ -384,49 +383,6 @@ impl KernelState {
         Some((self.address(endpoint), timer))
     }
 
-    /// Puts a task to sleep until `deadline`.
-    #[inline]
-    pub(crate) fn sleep(&mut self, owner: Incarnation, deadline: Time, waker: Waker) -> SlabTicket {
-        let endpoint = &mut self.endpoints[owner.endpoint as usize];
-        let draw = philox(endpoint.sleep_key, 0, endpoint.sleeps);
-        endpoint.sleeps += 1;
-        let sleeper = SleepingTask {
-            endpoint: owner.endpoint,
-            number: owner.number,
-            deadline,
-            frozen: endpoint.frozen,
-            waker,
-        };
-        let ticket = self.sleepers.insert(sleeper);
-        self.queue.push(deadline, draw[3], QueuedEventKind::Sleep, ticket);
-        ticket
-    }
-
-    /// Handles a sleeper's event. Returns its waker if it is due.
-    #[inline]
-    pub(crate) fn sleep_ends(&mut self, ticket: SlabTicket) -> Option<Waker> {
-        let sleeper = self.sleepers.get_mut(ticket)?;
-        let owner = Incarnation { endpoint: sleeper.endpoint, number: sleeper.number };
-        let frozen = self.endpoints[owner.endpoint as usize].frozen;
-        // The endpoint's clock was frozen for part of this sleep. Postpone the deadline by the time spent frozen.
-        if frozen > sleeper.frozen {
-            sleeper.deadline = sleeper.deadline + (frozen - sleeper.frozen);
-            sleeper.frozen = frozen;
-            if sleeper.deadline > self.now {
-                self.queue.push(sleeper.deadline, 0, QueuedEventKind::Sleep, ticket);
-                return None;
-            }
-        }
-        let sleeper = self.sleepers.take(ticket);
-        if !self.is_alive(owner) {
-            return None;
-        }
-        self.stats.events += 1;
-        self.digest.event(DigestEventKind::Wake, [self.now.0, self.code(owner.endpoint)]);
-        self.trace(|state| format!("wake {}", state.address(owner.endpoint)));
-        Some(sleeper.waker)
-    }
-
     /// At equal times, control events run last. So a state-triggered fault and the same fault timed for that moment
     /// strike between the same two events.
     const LAST_TIE_BREAK: u32 = u32::MAX;
@@ -447,6 +403,7 @@ impl KernelState {
     }
 
     /// Counts a disk operation, unless the world must stop before it: then it has to wait.
+    #[inline]
     pub(crate) fn begin_operation(&mut self, node: u32, waker: &Waker) -> bool {
         if let Some(break_point) = &mut self.break_point {
             break_point.waiters.push(waker.clone());

@@ -58,6 +58,7 @@ impl LatencySampler {
 }
 
 /// Interpolates linearly between the two points around a quantile.
+#[inline]
 fn interpolate(points: &[(f64, u64)], quantile: f64) -> u64 {
     let above = points.partition_point(|point| point.0 < quantile).clamp(1, points.len() - 1);
     let ((low, from), (high, to)) = (points[above - 1], points[above]);
@@ -65,6 +66,7 @@ fn interpolate(points: &[(f64, u64)], quantile: f64) -> u64 {
 }
 
 /// A duration in nanoseconds, at most 584 years.
+#[inline]
 pub(crate) fn nanos(duration: Duration) -> u64 {
     u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
 }

@@ -1,7 +1,7 @@
 //! The event queue, which holds all future events of a world.
 //!
 //! Events are ordered by time, then by a tie-break drawn from the seed, then by the order in which
-//! they were put in. An event is 24 bytes and refers to its payload by a [`SlabTicket`].
+//! they were put in. An event refers to its payload by a [`SlabTicket`].
 //!
 //! Sorting is lazy. Most events are a few milliseconds ahead, and wait on a timing wheel (Varghese and Lauck, SOSP'87)
 //! in slots of a few microseconds. A slot is sorted when it is due. The few other events wait in a heap. So an event's
@@ -44,20 +44,20 @@ impl QueuedEventKind {
     ];
 }
 
+/// It has two fields, so it moves in registers. A third would make the heap copy it in pieces that stall the processor.
 #[derive(Clone, Copy, Debug)]
 struct QueueEntry {
-    time: u64,
-    /// Tie-break above, sequence number below. A sequence number that wraps only changes the order
+    /// From the top: 64 bits of time, the tie-break and the sequence number. A sequence number that wraps only changes the order
     /// of events whose time and tie-break are equal.
-    order: u64,
-    /// Slot in the upper half, then 29 bits of generation and 3 of topic.
+    key: u128,
+    /// The packed ticket, with the topic in its free bits.
     what: u64,
 }
 
 impl QueueEntry {
     #[inline]
-    fn key(&self) -> u128 {
-        u128::from(self.time) << 64 | u128::from(self.order)
+    fn time(&self) -> u64 {
+        (self.key >> 64) as u64
     }
 }
 
@@ -65,7 +65,7 @@ impl QueueEntry {
 impl Ord for QueueEntry {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        other.key().cmp(&self.key())
+        other.key.cmp(&self.key)
     }
 }
 
@@ -78,7 +78,7 @@ impl PartialOrd for QueueEntry {
 
 impl PartialEq for QueueEntry {
     fn eq(&self, other: &Self) -> bool {
-        self.key() == other.key()
+        self.key == other.key
     }
 }
 
@@ -88,13 +88,13 @@ impl Eq for QueueEntry {}
 #[derive(Debug)]
 struct TimingWheel {
     /// For each slot, modulo their number: which of `buffers` holds its events, plus one; 0: it has none.
-    slot_buffers: Box<[u32; TimingWheel::SLOTS]>,
+    slot_buffers: Box<[u16; TimingWheel::SLOTS]>,
     /// Which slots have events, one bit each, and which words of that are not 0.
     occupied: [u64; TimingWheel::SLOTS / 64],
     words: u64,
     /// Unused buffers are empty. They are reused last in, first out, while still in the CPU cache.
     buffers: Vec<Vec<QueueEntry>>,
-    free: Vec<u32>,
+    free: Vec<u16>,
 }
 
 impl Default for TimingWheel {
@@ -117,11 +117,11 @@ impl TimingWheel {
 
     #[inline]
     fn put(&mut self, entry: QueueEntry) {
-        let at = Self::slot(entry.time) as usize % Self::SLOTS;
+        let at = Self::slot(entry.time()) as usize % Self::SLOTS;
         if self.slot_buffers[at] == 0 {
             let index = self.free.pop().unwrap_or_else(|| {
                 self.buffers.push(Vec::new());
-                self.buffers.len() as u32 - 1
+                self.buffers.len() as u16 - 1
             });
             self.slot_buffers[at] = index + 1;
             self.occupied[at / 64] |= 1 << (at % 64);
@@ -152,7 +152,7 @@ impl TimingWheel {
     /// When the first event after `slot` is due.
     fn first(&self, slot: u64) -> Option<u64> {
         let index = self.slot_buffers[self.next(slot)? as usize % Self::SLOTS];
-        self.buffers[index as usize - 1].iter().map(|entry| entry.time).min()
+        self.buffers[index as usize - 1].iter().map(|entry| entry.time()).min()
     }
 
     /// Takes the events of a slot that has some, in exchange for an empty buffer.
@@ -185,8 +185,8 @@ impl EventQueue {
     pub(crate) fn push(&mut self, time: Time, tie: u32, topic: QueuedEventKind, ticket: SlabTicket) {
         self.sequence = self.sequence.wrapping_add(1);
         let order = u64::from(tie) << 32 | u64::from(self.sequence);
-        let what = u64::from(ticket.slot) << 32 | u64::from(ticket.generation) << 3 | topic as u64;
-        let entry = QueueEntry { time: time.0, order, what };
+        let what = ticket.pack() | topic as u64;
+        let entry = QueueEntry { key: u128::from(time.0) << 64 | u128::from(order), what };
         let ahead = TimingWheel::slot(time.0).wrapping_sub(self.slot);
         if (1..TimingWheel::SLOTS as u64).contains(&ahead) {
             self.wheel.put(entry);
@@ -202,25 +202,24 @@ impl EventQueue {
             self.advance_slot(until);
         }
         let entry = match (self.present.last(), self.rest.peek()) {
-            (Some(first), rest) if rest.is_none_or(|rest| first.key() < rest.key()) => {
-                if first.time > until.0 {
+            (Some(first), rest) if rest.is_none_or(|rest| first.key < rest.key) => {
+                if first.time() > until.0 {
                     return None;
                 }
                 self.present.pop()?
             }
-            (_, Some(rest)) if rest.time <= until.0 => self.rest.pop()?,
+            (_, Some(rest)) if rest.time() <= until.0 => self.rest.pop()?,
             _ => return None,
         };
-        let generation = (entry.what >> 3) as u32 & SlabTicket::GENERATION_MASK;
-        let ticket = SlabTicket { slot: (entry.what >> 32) as u32, generation };
-        Some((Time(entry.time), QueuedEventKind::ALL[(entry.what & 7) as usize], ticket))
+        let ticket = SlabTicket::unpack(entry.what);
+        Some((Time(entry.time()), QueuedEventKind::ALL[(entry.what & 7) as usize], ticket))
     }
 
     /// When the first event is due.
     pub(crate) fn first(&self) -> Option<Time> {
-        let rest = self.rest.peek().map(|entry| entry.time);
+        let rest = self.rest.peek().map(|entry| entry.time());
         // `present` holds the events of the current time slot, which are earlier than all events on the timing wheel.
-        let near = self.present.last().map(|entry| entry.time).or_else(|| self.wheel.first(self.slot));
+        let near = self.present.last().map(|entry| entry.time()).or_else(|| self.wheel.first(self.slot));
         near.into_iter().chain(rest).min().map(Time)
     }
 
@@ -228,7 +227,7 @@ impl EventQueue {
     #[inline]
     fn advance_slot(&mut self, until: Time) {
         let next = self.wheel.next(self.slot).unwrap_or(u64::MAX);
-        let rest = self.rest.peek().map_or(u64::MAX, |entry| TimingWheel::slot(entry.time));
+        let rest = self.rest.peek().map_or(u64::MAX, |entry| TimingWheel::slot(entry.time()));
         let first = next.min(rest);
         if first <= self.slot || first > TimingWheel::slot(until.0) {
             return;
@@ -237,7 +236,7 @@ impl EventQueue {
         if first == next {
             self.wheel.take(first, &mut self.present);
             if self.present.len() > 1 {
-                self.present.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.key()));
+                self.present.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.key));
             }
         }
     }

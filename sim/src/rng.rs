@@ -94,11 +94,11 @@ impl From<Seed> for Keys {
 }
 
 /// One block of Philox 4x32-10: 128 random bits at a position of a key's sequence.
-#[inline]
+#[inline(always)]
 pub fn philox(key: u64, slot: u64, ordinal: u64) -> [u32; 4] {
     let mut counter = [ordinal as u32, (ordinal >> 32) as u32, slot as u32, (slot >> 32) as u32];
     let mut key = [key as u32, (key >> 32) as u32];
-    for _ in 0..10 {
+    let mut round = || {
         let left = 0xd251_1f53 * u64::from(counter[0]);
         let right = 0xcd9e_8d57 * u64::from(counter[2]);
         counter = [
@@ -109,8 +109,48 @@ pub fn philox(key: u64, slot: u64, ordinal: u64) -> [u32; 4] {
         ];
         // Philox's key schedule adds Weyl constants: the golden ratio and sqrt(3) - 1.
         key = [key[0].wrapping_add(0x9e37_79b9), key[1].wrapping_add(0xbb67_ae85)];
-    }
+    };
+    // The compiler does not unroll a loop of ten rounds, and that takes half as long again.
+    let _ = [round(), round(), round(), round(), round(), round(), round(), round(), round(), round()];
     counter
+}
+
+/// A sequence of tie-breaks. Several are drawn at once, because the processor overlaps their multiplications.
+#[derive(Debug)]
+pub(crate) struct TieBreaks {
+    key: u64,
+    /// The position of the next one.
+    ordinal: u64,
+    drawn: [u32; Self::AT_ONCE as usize],
+}
+
+impl TieBreaks {
+    const AT_ONCE: u64 = 16;
+
+    pub(crate) fn new(key: u64) -> Self {
+        Self { key, ordinal: 0, drawn: [0; _] }
+    }
+
+    #[inline]
+    pub(crate) fn take(&mut self) -> u32 {
+        let index = (self.ordinal % Self::AT_ONCE) as usize;
+        if index == 0 {
+            self.draw();
+        }
+        self.ordinal += 1;
+        self.drawn[index]
+    }
+
+    #[inline(never)]
+    fn draw(&mut self) {
+        let (key, first) = (self.key, self.ordinal / Self::AT_ONCE * Self::AT_ONCE);
+        (first..).zip(&mut self.drawn).for_each(|(ordinal, tie)| *tie = philox(key, 0, ordinal)[3]);
+    }
+
+    pub(crate) fn reseed(&mut self, key: u64) {
+        self.key = key;
+        self.draw();
+    }
 }
 
 /// Two words of a block as one.
@@ -134,6 +174,14 @@ pub(crate) fn unit(bits: u64) -> f64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn tie_breaks_follow_their_positions_across_a_change_of_key() {
+        let mut ties = TieBreaks::new(1);
+        assert!((0..21).all(|ordinal| ties.take() == philox(1, 0, ordinal)[3]));
+        ties.reseed(2);
+        assert!((21..50).all(|ordinal| ties.take() == philox(2, 0, ordinal)[3]));
+    }
 
     /// The known answers of Random123's `kat_vectors`.
     #[test]

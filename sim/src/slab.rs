@@ -10,6 +10,17 @@ pub(crate) struct SlabTicket {
 
 impl SlabTicket {
     pub(crate) const GENERATION_MASK: u32 = (1 << 29) - 1;
+
+    /// The slot in the upper half, and then the generation. The lowest three bits are free.
+    #[inline]
+    pub(crate) fn pack(self) -> u64 {
+        u64::from(self.slot) << 32 | u64::from(self.generation) << 3
+    }
+
+    #[inline]
+    pub(crate) fn unpack(word: u64) -> Self {
+        Self { slot: (word >> 32) as u32, generation: word as u32 >> 3 }
+    }
 }
 
 /// A slot with a separate tag. An `Option` would use a niche in the value's own tag, and a large value would then be

@@ -116,10 +116,13 @@ impl<M> WorldInner<M> {
     /// Shows the message that was counted last.
     #[inline]
     pub(crate) fn show_sent(&self, state: &mut KernelState, (from, to): (u32, u32), message: &M, hash: u64) {
-        if state.tap.is_none() {
-            return;
+        if state.tap.is_some() {
+            self.show_to_tap(state, (from, to), message, hash);
         }
-        std::hint::cold_path();
+    }
+
+    #[cold]
+    fn show_to_tap(&self, state: &mut KernelState, (from, to): (u32, u32), message: &M, hash: u64) {
         let mut cache = self.message_cache.borrow_mut();
         let cache = cache.as_mut().expect("`set_tap` should have created the message cache");
         let (id, from, to) = (state.stats.messages_sent, state.address(from), state.address(to));

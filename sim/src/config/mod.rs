@@ -115,6 +115,12 @@ pub struct WorldSettings {
     /// The time that a server's apply task needs for an entry or a read. The server handles other events meanwhile.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub per_entry: Option<Duration>,
+    /// Whether tokio's runtime delivers the messages of a millisecond as one batch. That changes the order of its tasks.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub message_batches: bool,
+    /// How much longer the sleeps of a command's polling thread may last, while no other thread is blocked in a call.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub poll_slack: Option<Duration>,
 }
 
 /// CPU costs. A node works serially, and events wait while it is busy.

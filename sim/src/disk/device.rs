@@ -439,11 +439,14 @@ impl FlashState {
         if self.flash.cache_bytes == 0 || self.flash.drain_bytes_per_second == 0 {
             return now;
         }
-        let rate = u128::from(self.flash.drain_bytes_per_second);
-        let share =
-            |whole: u64, part: u64, of: u64| (u128::from(whole) * u128::from(part) / u128::from(of)) as u64;
+        let rate = self.flash.drain_bytes_per_second;
+        let share = |whole: u64, part: u64, of: u64| match whole.checked_mul(part) {
+            Some(product) => product / of,
+            // A division of 128 bits is a slow call.
+            None => (u128::from(whole) * u128::from(part) / u128::from(of)) as u64,
+        };
         let at = now.max(self.cached_at);
-        let drained = (u128::from(at - self.cached_at) * rate / 1_000_000_000) as u64;
+        let drained = share(at - self.cached_at, rate, 1_000_000_000);
         if drained < self.backlog {
             self.cached -= share(self.cached, drained, self.backlog);
             self.backlog -= drained;
@@ -453,7 +456,7 @@ impl FlashState {
         (self.cached, self.backlog) = (self.cached + bytes, self.backlog + programmed);
         let excess = self.cached.saturating_sub(self.flash.cache_bytes);
         let wait = if excess == 0 { 0 } else { share(self.backlog, excess, self.cached) };
-        self.cached_at = at + (u128::from(wait) * 1_000_000_000 / rate) as u64;
+        self.cached_at = at + share(wait, 1_000_000_000, rate);
         (self.cached, self.backlog) = (self.cached - excess, self.backlog - wait);
         self.cached_at
     }

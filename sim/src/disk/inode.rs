@@ -243,9 +243,13 @@ impl Inode {
                 record.before = OldPageContent::Page(content);
             }
         } else if let (Some(content), OldPageContent::Sectors(list)) = (&page.content, &mut record.before) {
-            let saved = (0_u8..).zip(sectors(content)).filter(|(sector, _)| new & 1 << sector != 0);
+            let saved = (new.trailing_zeros()..u8::BITS - new.leading_zeros())
+                .filter(|sector| new & 1 << sector != 0);
             list.reserve_exact(new.count_ones() as usize);
-            list.extend(saved.map(|(sector, content)| (sector, *content)));
+            // Unlike `push`, this copies each sector only once.
+            saved.for_each(|sector| {
+                list.extend(std::iter::once_with(|| (sector as u8, sectors(content)[sector as usize])))
+            });
         }
     }
 

@@ -143,6 +143,7 @@ pub(crate) struct DiskRequestFuture {
 impl Future for DiskRequestFuture {
     type Output = DiskOperation;
 
+    #[inline]
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<DiskOperation> {
         let state = &mut *self.kernel.state.borrow_mut();
         // If the request is missing or abandoned, its node has crashed since issuing it. The future then stays pending.

@@ -124,7 +124,8 @@ impl LinkEffects {
         let is_bad = self.is_bad(slot);
         let rules = &self.rules;
         let a = philox(self.key, slot, ordinal << 1);
-        let b = philox(self.key, slot, ordinal << 1 | 1);
+        // Only a reordered or duplicated message needs the second block.
+        let b = std::cell::LazyCell::new(|| philox(self.key, slot, ordinal << 1 | 1));
         let below = |word: u32, share: u64| u64::from(word) < share;
         let (weather_loss, slowdown) =
             rules.weather.map_or((0, 1.0), |(.., loss, slowdown)| (loss, slowdown));

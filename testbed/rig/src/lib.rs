@@ -71,8 +71,15 @@ impl RigError {
 /// # Panics
 /// If the process has no file descriptor left.
 pub fn block_on<T>(future: impl Future<Output = T>) -> T {
+    let mut output = None;
+    run(std::pin::pin!(async { output = Some(future.await) }));
+    output.expect("the runtime returns once the future has ended")
+}
+
+/// It is not generic, so tokio's scheduler is compiled here, once and with optimisation.
+fn run(future: std::pin::Pin<&mut dyn Future<Output = ()>>) {
     let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
-    runtime.expect("failed to start a tokio runtime").block_on(future)
+    runtime.expect("failed to start a tokio runtime").block_on(future);
 }
 
 /// Waits, in a future that [`block_on`] runs.

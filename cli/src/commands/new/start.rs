@@ -56,8 +56,8 @@ const RESERVED_NAMES: &str = "seedbed test core std alloc proc_macro proc-macro 
 /// The packages on the hot path of a run or an exploration. Cargo warns about a name that the lock file lacks. The
 /// feature `cli` brings all of these into the lock file, even while it is off.
 const HOT_PACKAGES: [&str; 19] = [
-    "async-task",
     "crc32c",
+    "itoa",
     "libm",
     "lz4_flex",
     "rand",

@@ -16,6 +16,7 @@ use crate::cluster::{Cluster, Launch};
 use crate::disk::{self, Flush};
 use crate::load::{self, Pinger, Work};
 use crate::sample::Sample;
+use contract::{BoxedFuture, boxed};
 
 /// The size of each measured cluster.
 pub const NODES: u16 = 3;
@@ -92,35 +93,37 @@ impl Round {
     ///
     /// # Panics
     /// If there is no case.
-    pub async fn measure(
-        folder: &Path,
-        cases: &[(Case, Launch)],
+    pub fn measure<'a>(
+        folder: &'a Path,
+        cases: &'a [(Case, Launch)],
         time: Duration,
-        stop: &AtomicBool,
-    ) -> Result<Self, MeasureError> {
-        let mut clusters = Vec::new();
-        for (case, launch) in cases {
-            clusters.push(BenchmarkCluster::start(folder, *case, launch).await?);
-        }
-        let pingers = load::connect(clusters[0].leader, PINGERS).await.map_err(MeasureError::Cluster)?;
-        let mut pingers = Vec::from_iter(pingers.into_iter().map(Pinger));
-        let (mut round, slices) = (Self::default(), time.div_duration_f64(SLICE).ceil() as u32);
-        for _ in 0..slices {
-            let slice = time / slices;
-            round.flushes(folder, slice).await.map_err(MeasureError::Disk)?;
-            round.pings(&mut pingers, slice).await.map_err(MeasureError::Cluster)?;
-            for BenchmarkCluster { case, clients, .. } in &mut clusters {
-                if stop.load(Ordering::Relaxed) {
-                    return Err(MeasureError::Interrupted);
-                }
-                *round.writes.entry(*case).or_default() +=
-                    load::run(clients, Work::Write, slice).await.map_err(MeasureError::Cluster)?;
+        stop: &'a AtomicBool,
+    ) -> BoxedFuture<'a, Result<Self, MeasureError>> {
+        boxed(|| async move {
+            let mut clusters = Vec::new();
+            for (case, launch) in cases {
+                clusters.push(BenchmarkCluster::start(folder, *case, launch).await?);
             }
-        }
-        if round.writes.values().any(|sample| sample.speed().rate == 0.0) {
-            return Err(MeasureError::SlowWrites(time / slices));
-        }
-        Ok(round)
+            let pingers = load::connect(clusters[0].leader, PINGERS).await.map_err(MeasureError::Cluster)?;
+            let mut pingers = Vec::from_iter(pingers.into_iter().map(Pinger));
+            let (mut round, slices) = (Self::default(), time.div_duration_f64(SLICE).ceil() as u32);
+            for _ in 0..slices {
+                let slice = time / slices;
+                round.flushes(folder, slice).await.map_err(MeasureError::Disk)?;
+                round.pings(&mut pingers, slice).await.map_err(MeasureError::Cluster)?;
+                for BenchmarkCluster { case, clients, .. } in &mut clusters {
+                    if stop.load(Ordering::Relaxed) {
+                        return Err(MeasureError::Interrupted);
+                    }
+                    *round.writes.entry(*case).or_default() +=
+                        load::run(clients, Work::Write, slice).await.map_err(MeasureError::Cluster)?;
+                }
+            }
+            if round.writes.values().any(|sample| sample.speed().rate == 0.0) {
+                return Err(MeasureError::SlowWrites(time / slices));
+            }
+            Ok(round)
+        })
     }
 
     async fn flushes(&mut self, folder: &Path, slice: Duration) -> io::Result<()> {

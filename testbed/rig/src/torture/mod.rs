@@ -15,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use contract::kv::{Op, Ret};
-use contract::{Event, EventKind, History, Outcome};
+use contract::{BoxedFuture, Event, EventKind, History, Outcome, boxed};
 use tokio::time::{Instant, sleep};
 
 use self::nemesis::Nemesis;
@@ -117,28 +117,38 @@ impl Torture {
         stop: &AtomicBool,
         on_fault: impl Fn(Duration, &str),
     ) -> Result<Tortured, RigError> {
-        let cluster = Cluster::new(&self.folder, self.nodes, 0)?;
-        let addresses: Vec<_> = cluster.nodes().map(|node| cluster.address(node)).collect();
-        let mut nemesis = Nemesis::start(self, cluster).await?;
-        let began = Instant::now();
-        let workload = Workload::new(self, began);
-        let faults = async {
-            while began.elapsed() < self.time && !stop.load(Ordering::Relaxed) {
-                nemesis.inject_fault(began.elapsed(), |what| on_fault(began.elapsed(), what)).await?;
-            }
-            sleep(nemesis::REST).await;
-            Ok(())
-        };
-        let ended = tokio::select! {
-            biased;
-            ended = faults => ended,
-            never = workload.run(&addresses) => match never {},
-        };
-        let failure = match ended {
-            Ok(()) => workload.read_all(&addresses).await.err(),
-            Err(failure) => Some(failure),
-        };
-        let (faults, exited) = nemesis.finish().await;
-        Ok(Tortured { history: workload.into_history(), faults, failure: exited.or(failure) })
+        self.run_boxed(stop, &on_fault).await
+    }
+
+    fn run_boxed<'a>(
+        &'a self,
+        stop: &'a AtomicBool,
+        on_fault: &'a dyn Fn(Duration, &str),
+    ) -> BoxedFuture<'a, Result<Tortured, RigError>> {
+        boxed(|| async move {
+            let cluster = Cluster::new(&self.folder, self.nodes, 0)?;
+            let addresses: Vec<_> = cluster.nodes().map(|node| cluster.address(node)).collect();
+            let mut nemesis = Nemesis::start(self, cluster).await?;
+            let began = Instant::now();
+            let workload = Workload::new(self, began);
+            let faults = async {
+                while began.elapsed() < self.time && !stop.load(Ordering::Relaxed) {
+                    nemesis.inject_fault(began.elapsed(), |what| on_fault(began.elapsed(), what)).await?;
+                }
+                sleep(nemesis::REST).await;
+                Ok(())
+            };
+            let ended = tokio::select! {
+                biased;
+                ended = faults => ended,
+                never = workload.run(&addresses) => match never {},
+            };
+            let failure = match ended {
+                Ok(()) => workload.read_all(&addresses).await.err(),
+                Err(failure) => Some(failure),
+            };
+            let (faults, exited) = nemesis.finish().await;
+            Ok(Tortured { history: workload.into_history(), faults, failure: exited.or(failure) })
+        })
     }
 }

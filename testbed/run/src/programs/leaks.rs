@@ -17,8 +17,8 @@ use crate::words::shown;
 /// How many functions of the stack a leak shows.
 const CALLERS_MAX: usize = 3;
 /// The crates between a caller and the hook, or between the run and the caller.
-const PLUMBING: [&str; 7] =
-    ["std::", "core::", "alloc::", "seedbed_program::", "seedbed_run::", "seedbed_sim::", "async_task::"];
+const PLUMBING: [&str; 6] =
+    ["std::", "core::", "alloc::", "seedbed_program::", "seedbed_run::", "seedbed_sim::"];
 
 /// The signatures that each system has been warned of in this process.
 static WARNED: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
