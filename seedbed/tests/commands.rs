@@ -106,3 +106,22 @@ fn scenario_can_demand_that_published_states_become_equal() {
         );
     }
 }
+
+/// A server's task that outlived its run would keep the world, and with it the guests.
+#[test]
+fn run_leaves_no_guest_behind() {
+    if !can_supervise() {
+        return;
+    }
+    let text = "name = \"left\"\nbudget.time = \"1s\"\n[cluster]\nnodes = 1\ncommand = \"/bin/sleep 99\"\n\
+        client = { speaks = \"redis\", port = 1 }\n";
+    let spec = Scenario::parse("left.toml", text, &[]).and_then(|scenario| scenario.spec(Seed(0), None));
+    let report = run_spec(&spec.expect("the scenario should be valid"), RunContext::default()).report;
+    assert_eq!(report.simulated.0, 1_000_000_000, "{}", report.verdict);
+    // A guest's status names the thread that traces it (proc_pid_status(5)).
+    let thread = std::fs::read_link("/proc/thread-self").expect("Linux should name this thread");
+    let tracer = format!("TracerPid:\t{}\n", thread.file_name().unwrap_or_default().display());
+    let processes = std::fs::read_dir("/proc").expect("Linux should list its processes").flatten();
+    let mut statuses = processes.flat_map(|process| std::fs::read_to_string(process.path().join("status")));
+    assert_eq!(statuses.find(|status| status.contains(&tracer)), None);
+}

@@ -238,3 +238,23 @@ fn crash_stops_spawned_tokio_tasks(bed: &mut Testbed) {
     });
     bed.requests(async |_, _| Ok(Ret::Value(None)));
 }
+
+/// Many datagrams arrive in each millisecond, so the runtime delivers them in batches.
+#[seedbed::test(nodes = 2, seeds = 0..3, faults = "none", mix = "{ get = 1 }")]
+fn tokio_clock_stays_exact_between_the_messages_of_a_batch(bed: &mut Testbed) {
+    bed.on_tokio();
+    bed.servers(async |node| {
+        let socket = seedbed::net::UdpSocket::bind("0.0.0.0:7").await?;
+        sleep(Duration::from_millis(5)).await;
+        let (of_tokio, of_machine) = (Instant::now(), seedbed::time::Instant::now());
+        for _ in 0..50 {
+            socket.send_to(b"x", (format!("n{}", 3 - node.number()).as_str(), 7)).await?;
+        }
+        for _ in 0..50 {
+            timeout(Duration::from_millis(500), socket.recv_from(&mut [0])).await??;
+            assert_eq!(of_tokio.elapsed(), of_machine.elapsed());
+        }
+        std::future::pending::<io::Result<()>>().await
+    });
+    bed.requests(async |_, _| Ok(Ret::Value(None)));
+}

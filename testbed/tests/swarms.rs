@@ -7,7 +7,7 @@ use contract::{ProtocolOptions, Replica};
 use protocols::{Abd, MultiPaxos, Paxos, Raft, Vr, Zab};
 use seedbed_testbed::plan::{EnginePlan, Kind, Measure, Target, Targets};
 use seedbed_testbed::scenario::Scenario;
-use seedbed_testbed::{Bug, RunOptions, Seed, Verdict, run};
+use seedbed_testbed::{Bug, RunContext, RunOptions, Seed, Verdict, run, run_spec};
 use serde_json::{Value, json};
 
 pub(crate) fn swarm(protocol: &str, set: &[&str]) -> Scenario {
@@ -219,5 +219,35 @@ fn congested_run_is_proved_linearizable_without_a_search() {
     for seed in 0..10 {
         let plan = scenario.plan(Seed(seed), None).expect("the scenario should yield a plan");
         assert_eq!(run(&plan, RunOptions::default()).report.verdict, Verdict::Ok, "seed {seed}");
+    }
+}
+
+/// The faults of Raft's swarm end at 6 s, and its time at 10 s.
+#[test]
+fn run_ends_early_only_once_it_meets_every_demand() {
+    for (set, passes, millis) in [
+        ("check.liveness.ends-after=500ms", true, 6500..=6500),
+        ("check.liveness.ends-after=1h", true, 10_000..=10_000),
+        ("check.liveness.operations=300", true, 7000..=9900),
+        ("check.liveness.operations=100000", false, 10_000..=10_000),
+        (r#"expect=[{ name = "more", that = "invoked >= 100000" }]"#, false, 10_000..=10_000),
+        (
+            r#"expect=[{ name = "late", that = "elections == 0", from = "8s", until = "9s" }]"#,
+            true,
+            9500..=9500,
+        ),
+    ] {
+        let calm = [
+            "swarm.on=0",
+            "swarm.options=0",
+            "fault=[]",
+            "workload=[{ rate = 150.0 }]",
+            "net.latency=1ms",
+            set,
+        ];
+        let spec = swarm("raft", &calm).spec(Seed(0), None).expect("the scenario should yield a spec");
+        let report = run_spec(&spec, RunContext::default()).report;
+        assert_eq!(report.verdict == Verdict::Ok, passes, "{set}: {}", report.verdict);
+        assert!(millis.contains(&(report.simulated.0 / 1_000_000)), "{set}: {}", report.simulated);
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
+use std::time::Duration;
 use std::{env, fs, io};
 
 use nix::libc;
@@ -94,6 +95,11 @@ impl Linux {
     /// Outside of a program of a simulated machine.
     pub fn boot(observer: Observer, mapped: MappedFiles) -> Result<Self, StartError> {
         Ok(Self(Rc::new(Kernel::new(Node::current(), observer, mapped)?)))
+    }
+
+    /// See [`WorldSettings::poll_slack`](sim::config::WorldSettings::poll_slack).
+    pub fn set_poll_slack(&self, slack: Duration) {
+        self.0.brake.slack.set(slack.as_nanos() as u64);
     }
 
     /// Lets guests read a file or folder of the host that their own `/tmp` or `/data` would hide.

@@ -17,6 +17,7 @@ use crate::changes::Changes;
 use crate::files::{FileTree, MappedFiles};
 use crate::limits::{Excess, FILE_BYTES_MAX, MEMORY_BYTES};
 use crate::observer::{Observation, Observer};
+use crate::polling::PollingBrake;
 use crate::process::{Exit, INIT, Process};
 use crate::signal::Signal;
 use crate::socket::UnixNames;
@@ -34,6 +35,7 @@ pub(crate) struct Kernel {
     pub(crate) changes: Changes,
     pub(crate) files: FileTree,
     pub(crate) futexes: FutexQueue,
+    pub(crate) brake: PollingBrake,
     pub(crate) unix_names: UnixNames,
     /// The sizes of the segments of System V shared memory. An index is an id.
     pub(crate) segments: RefCell<Vec<u64>>,
@@ -62,6 +64,7 @@ impl Kernel {
             changes,
             files: FileTree::new(&node, &observer, mapped),
             futexes: FutexQueue::default(),
+            brake: PollingBrake::default(),
             unix_names: UnixNames::default(),
             segments: RefCell::default(),
             processes: RefCell::default(),

@@ -32,6 +32,7 @@ mod kernel;
 mod limits;
 mod observer;
 mod pipe;
+mod polling;
 mod process;
 mod signal;
 mod socket;

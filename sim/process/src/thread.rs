@@ -35,6 +35,8 @@ pub(crate) struct Thread {
     pub(crate) is_zombie: Cell<bool>,
     /// How many of its latest calls were polls that found nothing and were not to wait.
     pub(crate) empty_polls: Cell<u32>,
+    /// How many tiny sleeps it has had since its latest call that was no sleep, futex or wait for events.
+    pub(crate) naps: Cell<u32>,
     has_ended: Cell<bool>,
     waker: RefCell<Option<Waker>>,
 }
@@ -42,7 +44,7 @@ pub(crate) struct Thread {
 impl Thread {
     /// Registers a stopped thread, and spawns its task.
     pub(crate) fn start(kernel: &Rc<Kernel>, id: i32, process: Rc<Process>, tracee: Tracee) -> Rc<Self> {
-        let (signals, clear_at_exit, is_zombie, empty_polls, has_ended, waker) = Default::default();
+        let (signals, clear_at_exit, is_zombie, empty_polls, naps, has_ended, waker) = Default::default();
         let thread = Rc::new(Self {
             id,
             process,
@@ -51,6 +53,7 @@ impl Thread {
             clear_at_exit,
             is_zombie,
             empty_polls,
+            naps,
             has_ended,
             waker,
         });

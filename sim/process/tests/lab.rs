@@ -19,6 +19,7 @@ pub(crate) struct Lab {
     pub(crate) world: World<Packet>,
     shared: Rc<Shared>,
     machines: Vec<(Machine, MappedFiles)>,
+    pub(crate) poll_slack: Duration,
 }
 
 /// What a command has done so far.
@@ -53,7 +54,7 @@ impl Lab {
         settings.linux = true;
         let config = WorldConfig { seed: Seed(seed), nodes: 2, net, disk, ..WorldConfig::default() };
         let (world, shared) = (World::with_settings(&config, &settings), Shared::new(Seed(seed), 2, 0));
-        let mut lab = Self { world, shared, machines: Vec::new() };
+        let mut lab = Self { world, shared, machines: Vec::new(), poll_slack: Duration::ZERO };
         lab.machines = [N1, N2].map(|node| (lab.boot(node), MappedFiles::default())).into();
         lab
     }
@@ -77,6 +78,7 @@ impl Lab {
     pub(crate) fn start(&self, node: NodeId, script: &str) -> SharedTranscript {
         let (transcript, command) = (SharedTranscript::default(), Command::new(PYTHON, ["-u", "-c", script]));
         let (shared, (machine, mapped)) = (Rc::clone(&transcript), self.machines[node.slot()].clone());
+        let poll_slack = self.poll_slack;
         machine.run(async move {
             let observed = Rc::clone(&shared);
             let observer = Rc::new(move |observation: Observation<'_>| {
@@ -85,6 +87,7 @@ impl Lab {
                 }
             });
             let linux = Rc::new(Linux::boot(observer, mapped).expect("the host should have memory"));
+            linux.set_poll_slack(poll_slack);
             let child = match linux.spawn(&command) {
                 Ok(child) => child,
                 Err(error) => return shared.borrow_mut().start_error = Some(error.to_string()),

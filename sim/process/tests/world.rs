@@ -136,3 +136,24 @@ print([socket.inet_ntoa(addresses[at:at + 4]) for at in range(28, len(addresses)
     let Some(lab) = Lab::new(1) else { return };
     assert_eq!(lab.run(SCRIPT).lines, ["[(1, 'lo'), (2, 'eth0')]", "['127.0.0.1', '10.0.0.1']"]);
 }
+
+#[test]
+fn slack_slows_a_polling_thread_unless_it_works_or_another_is_blocked() {
+    const SCRIPT: &str = "
+import ctypes, os, threading, time
+usleep = ctypes.CDLL(None).usleep
+def poll(between):
+    began = time.monotonic()
+    for _ in range(100): usleep(20); between()
+    return 'slow' if time.monotonic() - began > 0.5 else 'fast'
+print(poll(int), poll(os.getppid))
+output, input = os.pipe()
+threading.Thread(target=os.read, args=[output, 1]).start()
+print(poll(int))
+os.write(input, b'x')";
+    for (millis, first) in [(0, "fast fast"), (10, "slow fast")] {
+        let Some(mut lab) = Lab::new(1) else { return };
+        lab.poll_slack = Duration::from_millis(millis);
+        assert_eq!(lab.run(SCRIPT).lines, [first, "fast"], "with a slack of {millis} ms");
+    }
+}

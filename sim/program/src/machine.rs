@@ -147,6 +147,14 @@ impl MachineState {
         self.env.spawn(task);
     }
 
+    /// Whether there is such a machine.
+    pub(crate) fn knows(&self, machine: Address) -> bool {
+        match machine {
+            Address::Node(NodeId(number)) => number <= self.shared.nodes,
+            Address::Client(ClientId(number)) => number <= self.shared.clients,
+        }
+    }
+
     pub(crate) fn announce_packet(&self) {
         self.packet_listener.borrow().iter().for_each(|listener| listener());
     }
@@ -212,7 +220,7 @@ impl Machine {
 
     /// Runs a program until it ends or the machine crashes.
     pub fn run(&self, program: impl Future<Output = ()> + 'static) {
-        self.0.spawn(Box::pin(within(self.node(), Box::pin(program))));
+        self.0.spawn(Box::pin(within(self.clone(), Box::pin(program))));
     }
 
     /// The handle that the machine's programs use.
@@ -307,12 +315,8 @@ impl Node {
         self.0.env.note(words, text);
     }
 
-    /// Whether there is such a machine.
-    pub(crate) fn knows(&self, machine: Address) -> bool {
-        match machine {
-            Address::Node(NodeId(number)) => number <= self.0.shared.nodes,
-            Address::Client(ClientId(number)) => number <= self.0.shared.clients,
-        }
+    pub(crate) fn machine(&self) -> Machine {
+        Machine(Rc::clone(&self.0))
     }
 
     /// A random generator derived from the seed. Each call returns a different stream.

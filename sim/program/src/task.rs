@@ -10,24 +10,33 @@ use std::task::{Context, Poll, Waker};
 use contract::Address;
 
 use crate::local::{ThreadBound, local};
-use crate::machine::Node;
+use crate::machine::{Machine, MachineState, Node};
 
 thread_local! {
-    static CURRENT: RefCell<Option<Node>> = const { RefCell::new(None) };
+    /// It holds no [`Node`], because each use of one checks the thread.
+    static CURRENT: RefCell<Option<Machine>> = const { RefCell::new(None) };
 }
 
 /// A task's future. Boxing it compiles the code around it once for each `T`, and not for each `async` block of a program.
 pub(crate) type BoxedTask<T = ()> = Pin<Box<dyn Future<Output = T>>>;
 
+const OUTSIDE: &str = "this function must be called from a program on a simulated machine: see `Testbed`";
+
 /// The machine of the task that is polled.
 pub(crate) fn current() -> Node {
-    running().expect("this function must be called from a program on a simulated machine: see `Testbed`")
+    running().expect(OUTSIDE)
+}
+
+/// Lends the machine of the task that is polled. `read` must not poll a task.
+#[inline]
+pub(crate) fn with_current<T>(read: impl FnOnce(&MachineState) -> T) -> T {
+    CURRENT.with_borrow(|machine| read(&machine.as_ref().expect(OUTSIDE).0))
 }
 
 /// The machine of the task being polled, or `None` outside a program.
 pub(crate) fn running() -> Option<Node> {
     // Use `try_with`, because the thread-local may already be destroyed while the thread exits.
-    CURRENT.try_with(|node| node.try_borrow().ok()?.clone()).ok().flatten()
+    CURRENT.try_with(|machine| machine.try_borrow().ok()?.as_ref().map(Machine::node)).ok().flatten()
 }
 
 /// The caller's machine, if the caller is a program.
@@ -37,27 +46,28 @@ pub fn who_runs() -> Option<Address> {
 
 /// The machine on which a program panicked. Call it after catching the panic.
 pub fn who_panicked() -> Option<Node> {
-    CURRENT.take()
+    CURRENT.take().as_ref().map(Machine::node)
 }
 
 /// Sets the machine whose tasks are being polled.
 #[cfg(feature = "tokio")]
-pub(crate) fn set_current(node: Option<Node>) {
-    node.iter().for_each(Node::note_activity);
-    CURRENT.set(node);
+pub(crate) fn set_current(machine: Option<Machine>) {
+    machine.iter().for_each(Machine::note_activity);
+    CURRENT.set(machine);
 }
 
 /// A future that finds its machine by [`Node::current`].
-pub(crate) async fn within<T>(node: Node, mut future: BoxedTask<T>) -> T {
-    let mut node = Some(node);
+pub(crate) fn within<T>(machine: Machine, mut future: BoxedTask<T>) -> impl Future<Output = T> + Unpin {
+    let mut machine = Some(machine);
     std::future::poll_fn(move |context| {
-        node.iter().for_each(Node::note_activity);
-        let before = CURRENT.replace(node.take());
-        let polled = future.as_mut().poll(context);
-        node = CURRENT.replace(before);
-        polled
+        machine.iter().for_each(Machine::note_activity);
+        CURRENT.with(|current| {
+            let before = current.replace(machine.take());
+            let polled = future.as_mut().poll(context);
+            machine = current.replace(before);
+            polled
+        })
     })
-    .await
 }
 
 struct JoinState<T> {
@@ -114,12 +124,11 @@ pub async fn yield_now() {
 }
 
 fn spawn_boxed<T: 'static>(future: BoxedTask<T>) -> JoinHandle<T> {
-    let node = current();
+    let machine = current().machine();
     let state = Rc::new(RefCell::new(JoinState { done: None, awaiting: None, aborted: false, task: None }));
     let handle = JoinHandle(local(Rc::clone(&state)));
-    let machine = node.clone();
+    let mut future = within(machine.clone(), future);
     machine.0.spawn(Box::pin(async move {
-        let mut future = Box::pin(within(node, future));
         let done = std::future::poll_fn(|context| {
             {
                 let mut state = state.borrow_mut();
@@ -128,7 +137,7 @@ fn spawn_boxed<T: 'static>(future: BoxedTask<T>) -> JoinHandle<T> {
                 }
                 state.task.get_or_insert_with(|| context.waker().clone()).clone_from(context.waker());
             }
-            future.as_mut().poll(context).map(Ok)
+            Pin::new(&mut future).poll(context).map(Ok)
         })
         .await;
         // Drop the future first, so that its sockets and files are released before the joining task wakes.

@@ -1,5 +1,5 @@
 //! A machine's monotonic clock and timers. The clock may drift. Like `std::time::Instant`, it ignores clock jumps;
-//! [`Node::clock`] shows those.
+//! [`Node::clock`](crate::Node::clock) shows those.
 
 use std::fmt;
 use std::future::Future;
@@ -11,7 +11,7 @@ use contract::Time;
 use futures::future::{Either, select};
 pub use sim::Sleep;
 
-use crate::machine::Node;
+use crate::task::with_current;
 
 /// An instant on one machine's clock. The clocks of two machines differ. The default is the clock's start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -23,7 +23,7 @@ impl Instant {
     /// # Panics
     /// Outside of a program of a simulated machine.
     pub fn now() -> Self {
-        Self(Node::current().0.env.steady())
+        Self(with_current(|machine| machine.env.steady()))
     }
 
     /// The time since this instant, or zero if it is in the future.
@@ -74,8 +74,9 @@ impl Sub for Instant {
 ///
 /// # Panics
 /// Outside of a program of a simulated machine.
+#[inline]
 pub fn sleep(duration: Duration) -> Sleep {
-    Node::current().0.env.sleep_out(duration)
+    with_current(|machine| machine.env.sleep_out(duration))
 }
 
 /// Waits until the clock reaches `moment`.

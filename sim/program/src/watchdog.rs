@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use contract::{Address, ClientId, NodeId, Seed, Time};
 
-use crate::machine::{Node, Shared};
+use crate::machine::{Machine, Shared};
 
 /// The environment variable that replaces [`PATIENCE_SECONDS`].
 const PATIENCE: &str = "SEEDBED_SPIN_SECONDS";
@@ -42,12 +42,17 @@ impl Activity {
     }
 }
 
-impl Node {
+impl Machine {
     /// Records that a task of this machine is about to be polled.
+    #[inline]
     pub(crate) fn note_activity(&self) {
         let Activity { time, machine } = &*self.0.shared.activity;
         time.store(self.0.env.world_time().0, Relaxed);
-        machine.store(u32::from(self.number()) | if self.id().is_some() { 0 } else { CLIENT_BIT }, Relaxed);
+        let code = match self.0.address {
+            Address::Node(node) => u32::from(node.0),
+            Address::Client(client) => u32::from(client.0) | CLIENT_BIT,
+        };
+        machine.store(code, Relaxed);
     }
 }
 

@@ -51,6 +51,11 @@ impl Runtime {
         )
     }
 
+    /// Lets the runtime pass messages to `receive` by itself.
+    pub fn deliver_batches(&self, _receive: impl Fn(Event<Packet>) + 'static) {
+        no_runtime()
+    }
+
     /// Advances to the next event that the caller must dispatch, as [`World::next`] does.
     pub fn next(&self, _until: Time) -> Option<Event<Packet>> {
         no_runtime()

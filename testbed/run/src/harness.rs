@@ -30,6 +30,9 @@ use crate::{liveness, observe, panics};
 /// How often a system is asked whether it still [needs overtime](SystemUnderTest::needs_overtime).
 const OVERTIME_STEP: Duration = Duration::from_millis(10);
 
+/// How often a run that [may end early](liveness::earliest_end) asks whether it has recovered.
+const RECOVERY_STEP: Duration = Duration::from_millis(100);
+
 /// A search asks once in so many events whether a healed cluster has recovered in full.
 const SETTLED_EVERY: u64 = 8;
 
@@ -228,9 +231,22 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         system.on_faults_changed(nemesis);
         let interest = coverage.interest();
         let (mut events, measured_from) = (0, spec.measured_from());
-        let mut until = spec.until;
+        let mut until = spec.until.min(liveness::earliest_end(spec));
         loop {
             let Some(event) = system.next_event(world, until) else {
+                if until < spec.until {
+                    let records = &records.borrow();
+                    // An early end must not fail a run. A longer tail may yet bring a cost within its budget.
+                    if liveness::has_recovered(spec, world, records, system)
+                        && expectations
+                            .unmet(spec, &records.timings, &sample(spec, world, records, system))
+                            .is_none()
+                    {
+                        return None;
+                    }
+                    until = spec.until.min(until + RECOVERY_STEP);
+                    continue;
+                }
                 let repairs = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until);
                 until = repairs.or_else(|| system.needs_overtime(until).then(|| until + OVERTIME_STEP))?;
                 if repairs.is_none() && loaded.is_none() {

@@ -1,6 +1,6 @@
 //! Judges the quiet tail: the cluster must answer again, serve each kind of operation, and leave no member behind.
 
-use contract::NodeId;
+use contract::{NodeId, Time};
 use sim::World;
 
 use crate::plan::Core;
@@ -49,6 +49,27 @@ pub(crate) fn finding<S: SystemUnderTest>(
 pub(crate) fn is_settled(spec: &RunSpec, records: &Records, system: &impl SystemUnderTest) -> bool {
     let has_progress = records.progress.as_ref().is_none_or(|it| it.overdue.is_none() && it.is_settled());
     has_progress && laggard(spec, system).is_none()
+}
+
+/// The time from which a run may end if it [has recovered](has_recovered), or [`Time::FAR`].
+pub(crate) fn earliest_end(spec: &RunSpec) -> Time {
+    // Maelstrom's final reads, SQL's last checks and a scheduler's repairs need the whole tail.
+    let may_end = spec.maelstrom_workload().is_none() && spec.sql.is_none() && spec.placement.is_none();
+    let Some(tail) = spec.recovery.ends_after.filter(|_| may_end) else { return Time::FAR };
+    // Each window of an expectation must begin. Only one that lasts to the end may be cut short.
+    let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);
+    bounds.filter(|at| *at < spec.until).map(|at| at + tail).fold(spec.quiet_from + tail, Time::max)
+}
+
+/// Whether the run would meet every demand on its quiet tail if it ended now.
+pub(crate) fn has_recovered<S: SystemUnderTest>(
+    spec: &RunSpec,
+    world: &World<S::Message>,
+    records: &Records,
+    system: &S,
+) -> bool {
+    let has_read_all = spec.transactions.is_none() || records.audit_finished == Some(true);
+    has_read_all && is_settled(spec, records, system) && finding(spec, world, records, system).is_none()
 }
 
 fn laggard(spec: &RunSpec, system: &impl SystemUnderTest) -> Option<String> {

@@ -20,6 +20,7 @@ pub(crate) struct GroupProgress {
 
 impl GroupProgress {
     /// A node is about to write the effects of an entry.
+    #[inline]
     pub(crate) fn writes(&mut self, index: Index, batch: &Batch) {
         if index <= self.applied {
             return;
@@ -42,6 +43,7 @@ impl GroupProgress {
         }
     }
 
+    #[inline]
     fn put(&mut self, family: Family, key: &[u8], size: usize) {
         let sizes = self.sizes.entry(family).or_default();
         self.live_bytes += size;

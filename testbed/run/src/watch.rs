@@ -12,6 +12,7 @@ use contract::{
     Address, Batch, Control, Effect, Entry, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId,
     Observer, OpId, Profile, Rejection, Replica, RequestId, Role, Time, Token, View, WireSize,
 };
+use smallvec::SmallVec;
 use timeline::{Blame, Detail, Recorder, Timeline};
 
 use crate::audit::{self, Audit};
@@ -298,6 +299,12 @@ impl<R: Replica> Watch<R> {
         self.state.borrow().finding.clone()
     }
 
+    /// Whether there is a [finding](Watch::finding). A run asks after each event.
+    #[inline]
+    pub fn has_finding(&self) -> bool {
+        self.state.borrow().finding.is_some()
+    }
+
     /// The counters so far.
     pub fn seen(&self) -> Seen {
         self.state.borrow().seen
@@ -457,12 +464,14 @@ impl<R: Replica> Observer<R> for Watch<R> {
         }
         let elected =
             after.role == Role::Leader && (before.role != Role::Leader || before.epoch != after.epoch);
-        self.count_leadership(node, after, elected);
+        if elected || before.role == Role::Leader {
+            self.count_leadership(node, after, elected);
+        }
         if self.awaited.is_empty() {
             return;
         }
         self.state.borrow_mut().views[node.slot()] = *after;
-        let mut events = Vec::new();
+        let mut events = SmallVec::<[Event; 8]>::new();
         if elected {
             events.push(Event::LeaderElected);
         }

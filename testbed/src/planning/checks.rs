@@ -44,6 +44,8 @@ impl Scenario {
         if let Some(given) = self.file.check.liveness.as_ref().map(|given| &given.value) {
             recovery.within =
                 given.within.as_ref().map(|within| choices.make("check.liveness.within", within));
+            recovery.ends_after =
+                given.ends_after.as_ref().map(|time| choices.make("check.liveness.ends-after", time));
             recovery.catch_up = given.catch_up;
             recovery.space = given.space.as_ref().map(|space| choices.make("check.liveness.space", space).0);
         }

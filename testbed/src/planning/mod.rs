@@ -136,8 +136,13 @@ impl Scenario {
         );
         spec.bugs = Bugs(bug);
         spec.settings.machine = self.machine(choices);
-        let expects_linux = self.commands().is_some() || setup.is_some_and(|setup| setup.expects_linux);
+        let expects_linux = self.commands().is_some() || setup.as_ref().is_some_and(|it| it.expects_linux);
         spec.settings.linux = cluster.kernel.as_ref().map_or(expects_linux, |it| it.value.text == "linux");
+        spec.settings.message_batches = setup.as_ref().is_some_and(|setup| setup.on_tokio);
+        if self.commands().is_some() || setup.is_some_and(|setup| setup.command.is_some()) {
+            spec.settings.poll_slack =
+                Some(choices.make("cpu.poll-slack", &file.cpu.poll_slack)).filter(|it| !it.is_zero());
+        }
         spec.settings.sync_covers_name = file.disk.sync_covers_name;
         spec.settings.page_cache = self.page_cache(choices);
         spec.settings.extent_bytes = self.extent_bytes(choices);

@@ -333,26 +333,30 @@ impl<T: ScalarValue> JsonSchema for RandomizableField<T> {
     }
 
     fn json_schema(_: &mut SchemaGenerator) -> Schema {
-        let scalar = T::schema();
-        json_schema!({
-            "description": "A value, or a random draw made per seed.",
-            "anyOf": [
-                scalar,
-                {
-                    "type": "object",
-                    "properties": {"min": scalar, "max": scalar},
-                    "required": ["min", "max"],
-                    "additionalProperties": false,
-                },
-                {
-                    "type": "object",
-                    "properties": {"one_of": {"type": "array", "items": scalar, "minItems": 1}},
-                    "required": ["one_of"],
-                    "additionalProperties": false,
-                },
-            ],
-        })
+        draw_schema(&T::schema())
     }
+}
+
+/// It is not generic, so it is compiled once.
+fn draw_schema(scalar: &Schema) -> Schema {
+    json_schema!({
+        "description": "A value, or a random draw made per seed.",
+        "anyOf": [
+            scalar,
+            {
+                "type": "object",
+                "properties": {"min": scalar, "max": scalar},
+                "required": ["min", "max"],
+                "additionalProperties": false,
+            },
+            {
+                "type": "object",
+                "properties": {"one_of": {"type": "array", "items": scalar, "minItems": 1}},
+                "required": ["one_of"],
+                "additionalProperties": false,
+            },
+        ],
+    })
 }
 
 impl<T: JsonSchema> JsonSchema for WithSpan<T> {

@@ -312,6 +312,8 @@ section! {
         "per-kib" per_kib: RandomizableField<Duration> = "0s",
         /// Time that applying pauses after each entry or read. The server handles messages meanwhile, so applying can lag.
         "per-entry" per_entry: RandomizableField<Duration> = "0s",
+        /// How much longer a command's thread may sleep if it only polls, as Go's monitor does. That saves real time.
+        "poll-slack" poll_slack: RandomizableField<Duration> = "10ms",
     }
 
     /// A shared machine. Each cost is at most 1s.
@@ -498,6 +500,8 @@ section! {
         "catch-up" catch_up: bool = "false",
         /// Maximum size of a node's files at the end. Off by default.
         "space" space: Option<RandomizableField<ByteSize>>,
+        /// Time after healing from which the run ends as soon as it meets all demands. By default it uses its whole time.
+        "ends-after" ends_after: Option<RandomizableField<Duration>>,
     }
 
     /// Time and event limits of a run.

@@ -94,9 +94,12 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
     };
     let known = Sysno::new(number as usize);
     known.into_iter().for_each(|known| call.announce(known, arguments));
+    if !known.is_some_and(is_idle) {
+        thread.naps.set(0);
+    }
     kernel.delay(CALL_NANOS).await;
     let reply = match known {
-        Some(known) => table::dispatch(&call, known, arguments).await,
+        Some(known) => kernel.brake.watch(!is_idle(known), table::dispatch(&call, known, arguments)).await,
         None => Err(Exception::Unsupported(None)),
     };
     let (result, repeats) = match reply {
@@ -222,6 +225,12 @@ impl Call<'_> {
         };
         Ok(done?.ok_or(Errno::EAGAIN)??)
     }
+}
+
+/// Whether runtimes make this call when they have no work.
+fn is_idle(number: Sysno) -> bool {
+    use Sysno::{clock_nanosleep, epoll_pwait, epoll_pwait2, epoll_wait, futex, nanosleep};
+    matches!(number, nanosleep | clock_nanosleep | futex | epoll_wait | epoll_pwait | epoll_pwait2)
 }
 
 /// For calls that signal(7) says are never restarted.

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::rc::Rc;
+use std::task::Waker;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -18,6 +19,8 @@ const SECOND: u64 = 1_000_000_000;
 const FOREVER: u64 = 1 << 62;
 /// Linux lets a sleep end this much later (prctl(2), `PR_SET_TIMERSLACK`).
 const SLACK: u64 = 50_000;
+/// After this many sleeps of at most [`SLACK`], with no work between them, a thread counts as polling.
+const POLLING_NAPS: u32 = 32;
 
 /// The next expiration of a timer, and its period or 0.
 type Schedule = Option<(u64, u64)>;
@@ -73,7 +76,15 @@ impl Call<'_> {
         let (time, is_absolute) =
             (self.duration(address, NANOS)?.ok_or(Errno::EFAULT)?, flags as i32 & libc::TIMER_ABSTIME != 0);
         let deadline = if is_absolute { self.deadline_at(clock, time) } else { self.kernel.now() + time };
-        if self.wait_alone(Some(deadline + SLACK), |_| None::<()>).await.is_ok() {
+        let is_nap = !is_absolute && time <= SLACK;
+        let naps =
+            self.thread.naps.replace(if is_nap { self.thread.naps.get().saturating_add(1) } else { 0 });
+        let slept = if is_nap && naps >= POLLING_NAPS && self.kernel.brake.slack.get() > 0 {
+            self.braked_nap(time).await
+        } else {
+            self.sleep_until(deadline).await
+        };
+        if slept.is_ok() {
             return Ok(0);
         }
         self.put_time(
@@ -82,6 +93,27 @@ impl Call<'_> {
             NANOS,
         )?;
         Err(Errno::EINTR.into())
+    }
+
+    async fn sleep_until(&self, deadline: u64) -> Result<(), Exception> {
+        self.wait_alone(Some(deadline + SLACK), |_| None::<()>).await.map(drop)
+    }
+
+    /// Sleeps until the slack is used up, or until a call has been blocked for a whole nap.
+    async fn braked_nap(&self, time: u64) -> Result<(), Exception> {
+        let brake = &self.kernel.brake;
+        let end = self.kernel.now() + time + SLACK + brake.slack.get();
+        let release = |waker: &Waker| {
+            brake.subscribe(waker);
+            brake.is_released().then_some(())
+        };
+        while self.wait_alone(Some(end), release).await?.is_some() {
+            self.sleep_until(self.kernel.now() + time).await?;
+            if brake.is_released() {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Reads a period and a value, as in `struct itimerspec`. `deadline` converts a value that is not zero.

@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 
 use rand::Rng as _;
 
-use crate::address::NO_LOOPBACK;
-use crate::machine::Node;
+use crate::address::{NO_LOOPBACK, ip_of};
+use crate::machine::{MachineState, Node};
 
 /// The first ephemeral port (RFC 6335, section 6).
 pub(super) const FIRST_EPHEMERAL_PORT: u16 = 49_152;
@@ -76,11 +76,11 @@ pub(super) fn bound_address(
 }
 
 /// The two ends of a packet to an address: the sender's address and the receiver's. On Linux, `0.0.0.0` means loopback.
-pub(super) fn route(node: &Node, to: IpAddr) -> (IpAddr, IpAddr) {
+pub(super) fn route(machine: &MachineState, to: IpAddr) -> (IpAddr, IpAddr) {
     let localhost = Ipv4Addr::LOCALHOST.into();
-    match node.0.env.behaves_as_linux() {
+    match machine.env.behaves_as_linux() {
         true if to == ANY => (localhost, localhost),
         true if to.is_ipv4() && to.is_loopback() => (localhost, to),
-        _ => (node.ip(), to),
+        _ => (ip_of(machine.address), to),
     }
 }

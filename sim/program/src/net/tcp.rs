@@ -82,9 +82,9 @@ impl TcpStream {
     pub async fn connect(addr: impl ToAddr) -> io::Result<Self> {
         local(async {
             let (node, addr) = (Node::current(), addr.to_addr()?);
-            let (from, to) = route(&node, addr.ip());
+            let (from, to) = route(&node.0, addr.ip());
             let machine = if from.is_loopback() { Some(node.0.address) } else { machine_of(to) };
-            let machine = machine.filter(|machine| node.knows(*machine)).ok_or_else(|| {
+            let machine = machine.filter(|machine| node.0.knows(*machine)).ok_or_else(|| {
                 io::Error::new(io::ErrorKind::HostUnreachable, format!("{addr}: no machine has this address"))
             })?;
             for attempt in 0..ATTEMPTS {

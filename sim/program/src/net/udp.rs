@@ -12,7 +12,7 @@ use contract::{Bytes, Env as _};
 
 use super::SocketStatus;
 use super::ports::{bound_address, route};
-use crate::address::{ToAddr, machine_of};
+use crate::address::{ToAddr, ip_of, machine_of};
 use crate::fs::uncategorized_kind;
 use crate::local::{ThreadBound, local};
 use crate::machine::{MachineState, Node};
@@ -132,7 +132,7 @@ impl UdpSocket {
     /// The address from which it sends to another.
     fn source(&self, to: IpAddr) -> SocketAddr {
         if self.addr.ip().is_unspecified() {
-            (route(&self.node, to).0, self.addr.port()).into()
+            (route(&self.node.0, to).0, self.addr.port()).into()
         } else {
             self.addr
         }
@@ -157,9 +157,10 @@ impl UdpSocket {
             let message = format!("a datagram of {} bytes: {PAYLOAD_MAX} are the most", data.len());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
-        let (machine, to) = (&self.node.0, SocketAddr::new(route(&self.node, to.ip()).1, to.port()));
+        let machine: &MachineState = &self.node.0;
+        let to = SocketAddr::new(route(machine, to.ip()).1, to.port());
         // Linux delivers to its own machine within the call, and tells a connected socket of a closed port.
-        if machine.env.behaves_as_linux() && (to.ip().is_loopback() || to.ip() == self.node.ip()) {
+        if machine.env.behaves_as_linux() && (to.ip().is_loopback() || to.ip() == ip_of(machine.address)) {
             if std::mem::take(&mut self.inbox.borrow_mut().is_refused) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
@@ -172,9 +173,9 @@ impl UdpSocket {
             return Ok(data.len());
         }
         // Silently drop a datagram to an unknown address, as a real network does.
-        if let Some(machine) = machine_of(to.ip()).filter(|machine| self.node.knows(*machine)) {
+        if let Some(receiver) = machine_of(to.ip()).filter(|receiver| machine.knows(*receiver)) {
             let datagram = Packet::Datagram { from: self.addr.port(), to: to.port(), data: data.into() };
-            self.node.0.send(move |env| env.send(machine, datagram));
+            machine.send(move |env| env.send(receiver, datagram));
         }
         Ok(data.len())
     }
@@ -222,7 +223,7 @@ impl UdpSocket {
     #[expect(clippy::unused_async, reason = "tokio's is async")]
     pub async fn connect(&self, addr: impl ToAddr) -> io::Result<()> {
         let addr = addr.to_addr()?;
-        self.inbox.borrow_mut().peer = Some((route(&self.node, addr.ip()).1, addr.port()).into());
+        self.inbox.borrow_mut().peer = Some((route(&self.node.0, addr.ip()).1, addr.port()).into());
         Ok(())
     }
 

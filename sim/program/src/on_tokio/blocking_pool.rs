@@ -68,9 +68,9 @@ impl BlockingPool {
         let (calls, received) = channel();
         drop(self.turns.send(Turn { calls, clocks: Clocks::of(&node), random_key }));
         let before = running();
-        set_current(Some(node.clone()));
+        set_current(Some(node.machine()));
         received.into_iter().for_each(|call| call(&node));
-        set_current(before);
+        set_current(before.as_ref().map(Node::machine));
         assert!(
             random_key.is_some(),
             "{node} started a thread through `spawn_blocking` or `tokio::fs`. Use `seedbed::spawn_blocking` and \

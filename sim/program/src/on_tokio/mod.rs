@@ -9,6 +9,7 @@
 //!   ([`CrashPanicPayload`]). The tasks of a paused machine keep running, but their sends are deferred.
 //! - `select!` draws from the seed. Like the rest, this needs the hooks that tokio has under `--cfg tokio_unstable`.
 
+mod batch;
 mod blocking_pool;
 
 use std::cell::{Cell, RefCell};
@@ -26,10 +27,11 @@ use tokio::runtime::{Builder, Handle, LocalOptions, LocalRuntime};
 use tokio::task::{AbortHandle, Id, spawn_local};
 use tokio::time::{Instant, Sleep};
 
+use self::batch::Batch;
 use self::blocking_pool::BlockingPool;
 use crate::collections::HashMap;
 use crate::intercept::thread::{Clocks, fix_clocks};
-use crate::machine::Node;
+use crate::machine::Machine;
 use crate::packet::Packet;
 use crate::task::BoxedTask;
 use crate::task::{running, set_current};
@@ -141,7 +143,7 @@ struct ClockSync {
     world: World<Packet>,
     spawn_queue: Rc<SpawnQueue>,
     /// The machine of each task spawned through tokio.
-    owners: RefCell<HashMap<Id, Node>>,
+    owners: RefCell<HashMap<Id, Machine>>,
     /// The time up to which the world may advance.
     until: Cell<Time>,
     /// Tokio's time when the world began.
@@ -152,6 +154,7 @@ struct ClockSync {
     /// Schedules another call of [`ClockSync::poll`].
     waker: RefCell<Waker>,
     blocking_pool: BlockingPool,
+    batch: Batch,
     /// Whether the task that is being polled has panicked, and whether it has ended.
     has_panicked: Cell<bool>,
     has_ended: Cell<bool>,
@@ -196,6 +199,7 @@ impl Runtime {
             alarm: RefCell::new(alarm),
             waker: RefCell::new(Waker::noop().clone()),
             blocking_pool,
+            batch: Batch::new(tokio.metrics()),
             has_panicked: Cell::new(false),
             has_ended: Cell::new(false),
         };
@@ -210,6 +214,9 @@ impl Runtime {
         let world = &self.clock_sync.world;
         loop {
             self.work(until);
+            if let Some(event) = self.clock_sync.batch.end() {
+                return Some(event);
+            }
             let at = world.next_at().map_or(until, |at| at.min(until));
             // `world.next` can wake tasks without returning an event, for example when a disk request completes. In
             // that case, loop to run those tasks.
@@ -251,7 +258,7 @@ impl ClockSync {
 
     /// The time up to which the clock may advance.
     fn limit(&self) -> Time {
-        let until = self.until.get();
+        let until = if self.batch.has_event() { self.world.now() } else { self.until.get() };
         self.world.next_at().map_or(until, |next| next.min(until))
     }
 
@@ -259,11 +266,7 @@ impl ClockSync {
         match self.state.get() {
             RuntimeState::Starting => {
                 self.waker.borrow_mut().clone_from(context.waker());
-                let behind = self.world.now().since(self.tokio_now());
-                if !behind.is_zero() {
-                    // One poll is enough: `advance` moves the clock on its first poll, and afterwards only yields.
-                    let _ = pin!(tokio::time::advance(behind)).poll(&mut Context::from_waker(Waker::noop()));
-                }
+                advance_clock(self.world.now().since(self.tokio_now()));
             }
             RuntimeState::Running => return Poll::Pending,
             RuntimeState::Waiting(_) if self.alarm.borrow_mut().as_mut().poll(context).is_pending() => {
@@ -319,6 +322,13 @@ impl ClockSync {
     }
 }
 
+fn advance_clock(by: Duration) {
+    if !by.is_zero() {
+        // One poll is enough: `advance` moves the clock on its first poll, and afterwards only yields.
+        let _ = pin!(tokio::time::advance(by)).poll(&mut Context::from_waker(Waker::noop()));
+    }
+}
+
 /// Installs the hooks that track tasks, and seeds tokio's random generator.
 #[cfg(tokio_unstable)]
 fn install_hooks(builder: &mut Builder, seed: Seed) {
@@ -326,14 +336,14 @@ fn install_hooks(builder: &mut Builder, seed: Seed) {
     builder.on_task_spawn(|task| {
         with_clock_sync(|clock_sync| {
             if let Some(node) = running() {
-                clock_sync.owners.borrow_mut().insert(task.id(), node);
+                clock_sync.owners.borrow_mut().insert(task.id(), node.machine());
             }
         });
     });
     builder.on_before_task_poll(|task| {
         with_clock_sync(|clock_sync| {
             let owner = clock_sync.owners.borrow().get(&task.id()).cloned();
-            if owner.iter().flat_map(|node| &node.0.tokio).any(|tasks| tasks.has_crashed.get()) {
+            if owner.iter().flat_map(|machine| &machine.0.tokio).any(|tasks| tasks.has_crashed.get()) {
                 resume_unwind(Box::new(CrashPanicPayload));
             }
             clock_sync.has_panicked.set(false);
@@ -349,6 +359,7 @@ fn install_hooks(builder: &mut Builder, seed: Seed) {
                 resume_unwind(Box::new(TaskPanicPayload));
             }
             set_current(None);
+            clock_sync.continue_batch();
         });
     });
     builder.on_task_terminate(|task| {

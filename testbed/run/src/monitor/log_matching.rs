@@ -5,6 +5,7 @@
 //! same in every log. The monitor reads them from the records that replicas persist.
 
 use contract::{Effect, Entry, Epoch, JournalRecord, NodeId, Replica, View};
+use smallvec::SmallVec;
 
 use super::by_index::LogIndexMap;
 use super::log::{LogAppendError, LogTerms};
@@ -22,7 +23,7 @@ struct EntrySummary {
 
 pub(super) struct LogMatchingMonitor {
     /// Per index, the few entries that were ever written there.
-    known: LogIndexMap<Vec<EntrySummary>>,
+    known: LogIndexMap<SmallVec<[EntrySummary; 1]>>,
     logs: Vec<LogTerms>,
 }
 
@@ -49,6 +50,7 @@ impl LogMatchingMonitor {
         }
     }
 
+    #[inline]
     fn compare(&mut self, node: NodeId, entry: &Entry, before: Option<Epoch>) -> Result<(), Broken> {
         // Once all nodes have compacted an index, the monitor forgets it. Skip such an index: its entry was already
         // checked when it was first written.

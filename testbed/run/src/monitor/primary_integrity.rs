@@ -57,6 +57,7 @@ impl PrimaryIntegrityMonitor {
     }
 
     /// Records entries that a node in the term `within` reported as committed.
+    #[inline]
     fn commit(&mut self, within: Epoch, entries: &[Entry]) -> Result<(), Broken> {
         let Some(mark) = entries.iter().map(|entry| entry.mark).max() else { return Ok(()) };
         let known = self.committed.entry(within).or_insert(Mark::ZERO);

@@ -34,10 +34,12 @@ struct ExpectedHashes {
     state: u64,
 }
 
+#[inline]
 fn of_pair(family: Family, key: &[u8], value: &[u8]) -> u64 {
     mix_bytes(mix_bytes(hash::of([family.0.into()]), key), value)
 }
 
+#[inline]
 fn of_change(change: &Change) -> u64 {
     match change {
         Change::Put { family, key, value } => of_pair(*family, key, value),
@@ -58,11 +60,13 @@ impl StatesEqualMonitor {
         }
     }
 
+    #[inline]
     fn first(&self, index: Index) -> Option<&ExpectedHashes> {
         self.firsts.get(self.latest.0.checked_sub(index.0)?.try_into().ok()?)
     }
 
     /// Returns the difference that a change at `index` makes to the state's hash.
+    #[inline]
     fn apply(&mut self, change: &Change, index: Index) -> u64 {
         let (Change::Put { family, .. } | Change::Delete { family, .. } | Change::DeleteRange { family, .. }) =
             change;

@@ -188,6 +188,7 @@ impl Nemesis {
     }
 
     /// A node that stopped by itself with no disk fault to explain it.
+    #[inline]
     pub fn unexplained(&self) -> Option<&(NodeId, Stop)> {
         self.unexplained.as_ref()
     }

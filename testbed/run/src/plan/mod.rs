@@ -166,5 +166,6 @@ pub enum Core {
 
 /// The first hundred keys sort by their number: `k00`, `k01` …
 pub(crate) fn key_name(index: u32) -> Bytes {
-    format!("k{index:02}").into_bytes().into()
+    // Every operation names a key, and `format!` takes several times as long.
+    [if index < 10 { "k0" } else { "k" }, itoa::Buffer::new().format(index)].concat().as_str().into()
 }

@@ -117,8 +117,12 @@ impl Predicate {
     }
 
     /// Whether a change of a node's view, with these events, has made the predicate true.
+    #[inline]
     pub fn is_reached(&self, node: NodeId, before: &View, after: &View, events: &[Event]) -> bool {
-        self.holds(node, after, events) && !self.holds(node, before, &[])
+        match self {
+            Self::Event(event) => events.contains(event),
+            _ => self.holds(node, after, events) && !self.holds(node, before, &[]),
+        }
     }
 
     fn holds(&self, node: NodeId, view: &View, events: &[Event]) -> bool {

@@ -7,6 +7,7 @@ mod client;
 mod leaks;
 mod ledger;
 mod logs;
+mod machines;
 mod messages;
 mod named;
 mod options;

@@ -15,6 +15,8 @@ pub struct SetupSummary {
     pub waits_for_healing: bool,
     /// Whether its programs were written for a real kernel.
     pub expects_linux: bool,
+    /// Whether tokio runs its programs.
+    pub on_tokio: bool,
     /// The command of its nodes, if they run no program.
     pub command: Option<CommandSpec>,
 }
@@ -28,6 +30,7 @@ impl SetupSummary {
             has_properties: !bed.properties.is_empty(),
             waits_for_healing: bed.properties.iter().any(|property| property.waits_for_healing()),
             expects_linux: bed.on_tokio || bed.command.is_some(),
+            on_tokio: bed.on_tokio,
             command: bed.command,
         }
     }

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use contract::{Address, Control, FailureModel, Membership, NodeId, Role, Seed, Time, WireSize};
+use contract::{Control, FailureModel, Membership, NodeId, Role, Seed, Time};
 use program::{Machine, Packet, Runtime, Shared, WatchedRun};
 use sim::fault::Fault;
 use sim::{Event, Injected, World};
 
+use super::machines::LiveMachines;
 use super::points::FaultPoints;
 use super::reports::ReportInbox;
 use super::versions::ServerVersions;
@@ -51,16 +52,11 @@ pub(super) struct ProgramCluster {
     shared: Rc<Shared>,
     versions: ServerVersions,
     program_of_clients: Option<ClientProgram>,
-    /// The nodes that are up.
-    nodes: Vec<Option<Machine>>,
-    clients: Vec<Machine>,
+    machines: Rc<LiveMachines>,
     /// With those beyond the spec's, which run the same program.
     client_count: u16,
     /// The errors that the programs of live nodes returned.
     stopped: Rc<RefCell<BTreeMap<NodeId, String>>>,
-    /// The packets that have arrived from other nodes, and their size.
-    peer_messages: u64,
-    peer_bytes: u64,
     reports: Rc<ReportInbox>,
     watched: Option<Arc<WatchedRun>>,
     points: Rc<FaultPoints>,
@@ -89,6 +85,11 @@ impl ProgramCluster {
         } else {
             (Shared::new(spec.seed, config.nodes, harness.clients), None)
         };
+        let machines = Rc::new(LiveMachines::default());
+        if let Some(runtime) = runtime.as_ref().filter(|_| spec.settings.message_batches) {
+            let machines = Rc::clone(&machines);
+            runtime.deliver_batches(move |event| machines.deliver(event));
+        }
         let reports = ReportInbox::open(harness, &shared, properties, leaks);
         // A supervisor notices a spinning command itself. The reader of a trace may hold a run up for any time.
         let watched =
@@ -102,12 +103,9 @@ impl ProgramCluster {
             points,
             versions,
             program_of_clients,
-            nodes: (0..config.nodes).map(|_| None).collect(),
-            clients: Vec::new(),
+            machines,
             client_count: harness.clients,
             stopped: Rc::default(),
-            peer_messages: 0,
-            peer_bytes: 0,
             world,
             spec,
             runtime,
@@ -120,21 +118,19 @@ impl ProgramCluster {
         let machine =
             Machine::start(&self.shared, node.into(), self.world.env(node), Some(self.world.fs(node)));
         let program = self.versions.program(node)(machine.node());
-        let (stopped, reports) = (Rc::clone(&self.stopped), Rc::clone(&self.reports));
-        self.nodes[node.slot()] = Some(machine.clone());
+        // The inbox holds the world. A strong reference in a task would keep the world, and its guests, after the run.
+        let (stopped, reports) = (Rc::clone(&self.stopped), Rc::downgrade(&self.reports));
+        self.machines.by_address.borrow_mut().insert(node.into(), machine.clone());
         machine.run(async move {
             if let Err(error) = program.await {
                 stopped.borrow_mut().insert(node, error);
-                reports.stopped(node);
+                reports.upgrade().iter().for_each(|reports| reports.stopped(node));
             }
         });
     }
 
-    fn machine(&self, address: Address) -> Option<&Machine> {
-        match address {
-            Address::Node(node) => self.nodes[node.slot()].as_ref(),
-            Address::Client(client) => self.clients.get(client.slot()),
-        }
+    fn node_ids(&self) -> impl Iterator<Item = NodeId> + Clone + use<> {
+        (1..=self.spec.world.nodes).map(NodeId)
     }
 }
 
@@ -146,38 +142,18 @@ impl SystemUnderTest for ProgramCluster {
     }
 
     fn start(&mut self) {
-        for node in (1..=self.spec.world.nodes).map(NodeId) {
+        for node in self.node_ids() {
             self.start_node(node);
         }
         for client in (1..=self.client_count).map(contract::ClientId) {
             let machine = Machine::start(&self.shared, client.into(), self.world.env(client), None);
             self.program_of_clients.iter().for_each(|program| machine.run(program(machine.node())));
-            self.clients.push(machine);
+            self.machines.by_address.borrow_mut().insert(client.into(), machine);
         }
     }
 
     fn deliver(&mut self, event: Event<Packet>) {
-        match event {
-            Event::Message { to, from, message } => {
-                if to != from && matches!((to, from), (Address::Node(_), Address::Node(_))) {
-                    self.peer_messages += 1;
-                    self.peer_bytes += message.wire_size() as u64;
-                }
-                if let Some(machine) = self.machine(to) {
-                    machine.receive(from, message);
-                }
-            }
-            Event::Disconnect { at, peer, stream } => {
-                if let Some(machine) = self.machine(at) {
-                    machine.disconnected(peer, stream);
-                }
-            }
-            Event::Timer { .. } | Event::Control(_) | Event::DiskOp { .. } => {
-                unreachable!(
-                    "the simulator should never deliver Timer, Control or DiskOp events to a user program"
-                )
-            }
-        }
+        self.machines.deliver(event);
     }
 
     fn next_event(&mut self, world: &World<Packet>, until: Time) -> Option<Event<Packet>> {
@@ -205,23 +181,23 @@ impl SystemUnderTest for ProgramCluster {
 
     fn measure(&self, sample: &mut Sample) {
         sample.seen = self.reports.watch.seen();
-        sample.gauges =
-            self.reports.gauges((1..=self.spec.world.nodes).map(NodeId).filter(|node| self.is_up(*node)));
-        (sample.seen.peer_messages, sample.seen.peer_bytes) = (self.peer_messages, self.peer_bytes);
+        sample.gauges = self.reports.gauges(self.node_ids().filter(|node| self.is_up(*node)));
+        sample.seen.peer_messages = self.machines.peer_messages.get();
+        sample.seen.peer_bytes = self.machines.peer_bytes.get();
         self.shared.carried_out().iter().for_each(|control| sample.seen.count_done(control));
     }
 
     fn describe_nodes(&self) -> Vec<String> {
         let stopped = self.stopped.borrow();
-        let state = |(node, machine): (NodeId, &Option<Machine>)| {
+        let state = |node| {
             let version = self.versions.name(node).map_or(String::new(), |version| format!(" as {version}"));
-            match (machine, stopped.get(&node)) {
-                (None, _) => format!("{node} is down"),
-                (Some(_), Some(why)) => format!("{node} has stopped{version}: {why}"),
-                (Some(_), None) => format!("{node} is up{version}"),
+            match (self.is_up(node), stopped.get(&node)) {
+                (false, _) => format!("{node} is down"),
+                (true, Some(why)) => format!("{node} has stopped{version}: {why}"),
+                (true, None) => format!("{node} is up{version}"),
             }
         };
-        (1..).map(NodeId).zip(&self.nodes).map(state).collect()
+        self.node_ids().map(state).collect()
     }
 
     fn close(&mut self) {
@@ -263,14 +239,14 @@ impl FaultTarget for ProgramCluster {
     }
 
     fn leader(&self) -> Option<NodeId> {
-        let up = (1..).map(NodeId).zip(&self.nodes).filter(|(_, machine)| machine.is_some());
-        let views = up.map(|(node, _)| (self.shared.view(node), node));
+        let up = self.node_ids().filter(|node| self.is_up(*node));
+        let views = up.map(|node| (self.shared.view(node), node));
         let leading = views.filter(|(view, _)| view.role == Role::Leader);
         leading.map(|(view, node)| (view.epoch, node)).max().map(|(_, node)| node)
     }
 
     fn is_up(&self, node: NodeId) -> bool {
-        self.nodes[node.slot()].is_some()
+        self.machines.by_address.borrow().contains_key(&node.into())
     }
 
     fn remembers(&self, node: NodeId) -> bool {
@@ -290,7 +266,8 @@ impl FaultTarget for ProgramCluster {
 
     fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
         let Some(node) = node_taken_down(fault) else { return inject(&self.world, fault) };
-        self.nodes[node.slot()].take().iter().for_each(Machine::end);
+        let machine = self.machines.by_address.borrow_mut().remove(&node.into());
+        machine.into_iter().for_each(|machine| machine.end());
         self.stopped.borrow_mut().remove(&node);
         self.reports.went_down(node);
         self.supervisor.iter().for_each(|supervisor| supervisor.before_down(node));
@@ -303,7 +280,7 @@ impl FaultTarget for ProgramCluster {
         if let Some(node) = self.world.recover(injected) {
             self.start_node(node);
         }
-        self.nodes.iter().flatten().chain(&self.clients).for_each(Machine::resume);
+        self.machines.by_address.borrow().values().for_each(Machine::resume);
     }
 
     fn restart(&mut self, node: NodeId) {
@@ -328,7 +305,7 @@ impl FaultTarget for ProgramCluster {
     }
 
     fn control(&mut self, node: NodeId, control: Control) {
-        if !self.machine(node.into()).is_some_and(|machine| machine.ask(&control)) {
+        if !self.machines.by_address.borrow().get(&node.into()).is_some_and(|machine| machine.ask(&control)) {
             self.note(&format!("{node} is a program, which nobody can ask to {control}"));
         }
     }

@@ -15,6 +15,9 @@ pub struct RecoverySpec {
     pub catch_up: bool,
     /// The most bytes that a node's files may have at the end.
     pub space: Option<u64>,
+    /// The least length of the quiet tail, if the run is to end as soon as it meets all demands.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ends_after: Option<Duration>,
 }
 
 impl RecoverySpec {

@@ -134,7 +134,9 @@ impl KvClient {
 
 /// A value that is unique in the run: the client and the operation's number, padded with dots.
 pub(super) fn unique_value(prefix: &str, client: ClientId, made: u64, size: usize) -> Bytes {
-    let mut value = format!("{prefix}{client}.{made} ").into_bytes();
+    let [mut of_client, mut of_made] = [itoa::Buffer::new(); 2];
+    let mut value =
+        [prefix, "c", of_client.format(client.0), ".", of_made.format(made), " "].concat().into_bytes();
     value.resize(value.len().max(size), b'.');
     value.into()
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use contract::{GroupId, Time};
 use protocols::percolator::{Ret, StoreOp, StoreRet, Timestamp};
+use run::RunSpec;
 use run::records::SharedRecords;
 use transaction::{Link, LocalBoxFuture, Order, Span};
 
@@ -21,8 +22,9 @@ pub(crate) struct AuditSchedule {
 }
 
 impl AuditSchedule {
-    pub(super) fn new(quiet_from: Time, tail: Duration) -> Self {
-        Self { begins: quiet_from + tail / 2, late: quiet_from + tail * 3 / 4 }
+    pub(super) fn new(RunSpec { quiet_from, recovery, .. }: &RunSpec, tail: Duration) -> Self {
+        let (quiet_from, shortest_tail) = (*quiet_from, recovery.ends_after.unwrap_or(tail).min(tail));
+        Self { begins: quiet_from + shortest_tail / 2, late: quiet_from + tail * 3 / 4 }
     }
 
     /// Wraps the reader's link, so that a read which still advances late does not count as blocked.

@@ -43,7 +43,7 @@ pub(crate) fn maintenance_tasks(spec: &RunSpec) -> Vec<MaintenanceTask> {
     let audit = spec
         .checks
         .liveness
-        .map(|liveness| MaintenanceTask::Audit(AuditSchedule::new(spec.quiet_from, liveness.after_heal)));
+        .map(|liveness| MaintenanceTask::Audit(AuditSchedule::new(spec, liveness.after_heal)));
     let others = [balancer, collect_every.map(MaintenanceTask::Collect), audit];
     let splitters = (1..=MOVERS).map(|_| spec.placement.map(MaintenanceTask::Split));
     (1..=MOVERS).map(mover).chain(splitters).chain(others).flatten().collect()

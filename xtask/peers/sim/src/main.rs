@@ -110,6 +110,7 @@ fn benchmarks() -> [(&'static str, Vec<Benchmark>); 6] {
             "1000 sleeping tasks, ns per timer",
             vec![
                 benchmark("seedbed", seedbed::sleepers, 1_000),
+                benchmark("seedbed, programs", programs::sleepers, 1_000),
                 benchmark("madsim 0.2.34", madsim_peer::sleepers, 300),
                 benchmark("turmoil 0.7.2, one host", turmoil_peer::sleepers, 300),
             ],

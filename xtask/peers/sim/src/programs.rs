@@ -1,12 +1,13 @@
 //! The same work here, as programs with sockets: in tasks of the world, and in tasks of tokio.
 
 use std::rc::Rc;
+use std::time::Duration;
 
 use contract::{Address, NodeId, Seed, Time};
 use program::{Machine, Packet, Runtime, Shared};
 use sim::{Event, World};
 
-use crate::{NODES, seedbed};
+use crate::{NODES, SLEEPERS, seedbed};
 
 mod datagrams {
     crate::udp::udp!(program::net::UdpSocket, program::time::sleep);
@@ -84,6 +85,21 @@ pub(crate) fn idle_on_tokio(seconds: u64) -> u64 {
     seconds
 }
 
+pub(crate) fn sleepers(rounds: u64) -> u64 {
+    let (world, node) = (seedbed::world(), NodeId(1));
+    let machine = Machine::start(&Shared::new(Seed(1), NODES, 0), node.into(), world.env(node), None);
+    for task in 0..SLEEPERS {
+        machine.run(async move {
+            for _ in 0..rounds {
+                program::time::sleep(Duration::from_micros(1000 + task)).await;
+            }
+        });
+    }
+    while world.next(Time::FAR).is_some() {}
+    assert!(world.stats().events >= SLEEPERS * rounds, "every sleep should have ended");
+    SLEEPERS * rounds
+}
+
 fn own(begin: StartNodeFn, clients: u16, rounds: u64) -> u64 {
     let shared = Shared::new(Seed(1), NODES, 0);
     run_to_end(&seedbed::world(), &shared, None, begin, (clients, rounds))
@@ -108,21 +124,20 @@ fn run_to_end(
         machine
     };
     let machines: Vec<Machine> = (1..=NODES).map(NodeId).map(start).collect();
+    let receive = move |event| match event {
+        Event::Message { to: Address::Node(to), from, message } => machines[to.slot()].receive(from, message),
+        Event::Disconnect { at: Address::Node(at), peer, stream } => {
+            machines[at.slot()].disconnected(peer, stream);
+        }
+        _ => {}
+    };
+    // A test's run does the same.
+    runtime.iter().for_each(|runtime| runtime.deliver_batches(receive.clone()));
     // Allow two simulated seconds per round, which is more than any request and reply take. The idle benchmark
     // passes its duration in seconds as `rounds`, so it also ends before this deadline.
     let end = Time((rounds + 1) * 2_000_000_000);
     let next = || runtime.as_ref().map_or_else(|| world.next(end), |runtime| runtime.next(end));
-    while let Some(event) = next() {
-        match event {
-            Event::Message { to: Address::Node(to), from, message } => {
-                machines[to.slot()].receive(from, message)
-            }
-            Event::Disconnect { at: Address::Node(at), peer, stream } => {
-                machines[at.slot()].disconnected(peer, stream);
-            }
-            _ => {}
-        }
-    }
+    std::iter::from_fn(next).for_each(receive);
     // Count the requests and replies. The simulator may deliver more messages, because TCP also sends
     // acknowledgements.
     let messages = u64::from(NODES * clients) * rounds * 2;

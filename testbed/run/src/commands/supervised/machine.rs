@@ -43,6 +43,7 @@ impl GuestMachine {
             (program::who_runs().expect("only a program boots a machine"), Rc::clone(run));
         let observer = Rc::new(move |observation: Observation<'_>| observe(&observed, address, observation));
         let linux = Rc::new(or_end(run, address, Linux::boot(observer, mapped)).await);
+        linux.set_poll_slack(run.poll_slack);
         linux.reveal(&run.expander.commands.folder);
         let (limited, ended) = (Rc::clone(&linux), Rc::clone(run));
         drop(spawn(async move { ended.end(EarlyEnd::Limit(exceeded(address, limited.halted().await))) }));

@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 use std::path::PathBuf;
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use contract::{FailureModel, NodeId, Time};
 use process::{Linux, MappedFiles};
@@ -62,6 +63,7 @@ struct CommandRun {
     early_end: RefCell<Option<EarlyEnd>>,
     /// See [`RunContext::cores`].
     cores: Option<PathBuf>,
+    poll_slack: Duration,
     maelstrom: Option<MaelstromRun>,
     /// Whether the clients are programs of a test, and not those of the spec.
     has_own_clients: bool,
@@ -247,6 +249,7 @@ fn supervise(
         client_failure: RefCell::default(),
         early_end: RefCell::default(),
         cores,
+        poll_slack: spec.settings.poll_slack.unwrap_or_default(),
         maelstrom,
         has_own_clients: own_setup.is_some(),
     });
