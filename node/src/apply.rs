@@ -86,7 +86,7 @@ where
         let Some((store, _)) = self.store() else { return Ok(()) };
         for entry in &entries {
             self.with_host(|host, _| host.check_turn(entry));
-            let mut batch = Batch::default();
+            let mut batch = Batch { changes: Vec::with_capacity(4) };
             let answer = service.apply(entry, &store, &mut batch).await?;
             self.inner.setup.observer.writes(self.inner.seat.server(), entry.mark.index, &batch);
             snapshot::put_applied_mark(&mut batch, entry.mark);

@@ -7,6 +7,7 @@ use contract::{
     Address, Channel, Command, Control, Effect, Engine, Env, Mark, Membership, NodeId, Packet, Profile,
     Recovered, Rejection, Replica, Request, RequestId, Response, Service, TimerId, Token, View,
 };
+use futures::FutureExt as _;
 use host::{Action, Answer, Driver, Host, Write};
 
 use crate::apply::ApplyJob;
@@ -104,7 +105,8 @@ where
     E: Engine,
     V: Env<PacketOf<R, S>>,
 {
-    #[inline]
+    // Each caller knows its action. Inlined, only that arm remains, and no message is copied.
+    #[inline(always)]
     fn act(&mut self, action: Action<R, WaitingCaller<S::Op>>) {
         let GroupState { setup, profile, coalescer, backlog, .. } = self.inner;
         let (env, group) = (&setup.env, setup.cluster.group);
@@ -274,12 +276,9 @@ where
 
     /// Starts a task that [`Group::stop`] waits for.
     pub(crate) fn spawn(&self, task: impl Future<Output = ()> + 'static) {
-        let (group, task) = (self.clone(), Box::pin(task));
+        let group = self.clone();
         self.inner.spawned.update(|tasks| tasks + 1);
-        self.inner.setup.env.spawn(async move {
-            task.await;
-            group.inner.ended.push(());
-        });
+        self.inner.setup.env.spawn(task.map(move |()| group.inner.ended.push(())));
     }
 
     /// Stops the replica for good. Its tasks end their present jobs, because those may work on the shared journal.
@@ -368,6 +367,7 @@ where
     }
 
     /// Delivers a peer's message to the replica. Messages on a stream are buffered until it has recovered.
+    #[inline]
     pub(crate) fn on_message(&self, peer: NodeId, message: R::Message) {
         if let Some(early) = &mut *self.inner.early.borrow_mut() {
             return early.push((peer, PeerEvent::Message(message)));

@@ -20,7 +20,11 @@ pub(crate) struct SegmentIndex {
 
 impl SegmentIndex {
     pub(crate) fn note(&mut self, segment: SegmentId, record: &impl JournalRecord) {
-        let index = record.entry().map_or(Index::ZERO, |entry| entry.mark.index);
+        self.note_index(segment, index_of(record));
+    }
+
+    #[inline]
+    fn note_index(&mut self, segment: SegmentId, index: Index) {
         match self.highest.back_mut() {
             Some((last, highest)) if *last == segment => *highest = index.max(*highest),
             _ => self.highest.push_back((segment, index)),
@@ -36,9 +40,13 @@ impl SegmentIndex {
     }
 }
 
+fn index_of(record: &impl JournalRecord) -> Index {
+    record.entry().map_or(Index::ZERO, |entry| entry.mark.index)
+}
+
 fn encode<R: Replica>(record: &R::Record) -> Vec<u8> {
-    // Most records fit in 96 bytes, so one allocation is usually enough.
-    postcard::to_extend(record, Vec::with_capacity(96)).expect("encoding to a Vec cannot fail")
+    // Most records fit in 256 bytes, so one allocation is usually enough.
+    postcard::to_extend(record, Vec::with_capacity(256)).expect("encoding to a Vec cannot fail")
 }
 
 impl<R, S, E, V> Group<R, S, E, V>
@@ -50,10 +58,9 @@ where
 {
     pub(crate) async fn persist_loop(&self, journal: Journal<E::Fs>, mut segments: SegmentIndex) {
         let stream = self.inner.seat.stream();
-        let mut tokens = Vec::new();
+        let (mut tokens, mut indices) = (Vec::new(), Vec::new());
         while let Some(first) = self.inner.writes.pop().await {
-            let mut payloads = Vec::new();
-            let mut written = Vec::new();
+            let mut payloads = Vec::with_capacity(4);
             let mut purge = None;
             let mut next = Some(first);
             // Group commit: all writes queued during the previous flush share the next one.
@@ -61,7 +68,7 @@ where
                 match write {
                     Write::Records { token, records } => {
                         payloads.extend(records.iter().map(encode::<R>));
-                        written.extend(records);
+                        indices.extend(records.iter().map(index_of));
                         tokens.push(token);
                     }
                     Write::Purge { .. } if bugs::never_purges(self.inner.setup.cluster.bugs) => {}
@@ -80,9 +87,7 @@ where
                         return self.fail(error.into());
                     }
                 };
-                for record in &written {
-                    segments.note(segment, record);
-                }
+                indices.drain(..).for_each(|index| segments.note_index(segment, index));
             }
             for token in tokens.drain(..) {
                 self.durable(token);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use contract::{BoxedFuture, boxed};
 use transaction::{Database, Isolation};
 
 use crate::binder::{Binder, Bound, Parameters};
@@ -90,10 +91,16 @@ impl Session {
     ///
     /// After an error, nothing of the statement's transaction takes effect. The exception is
     /// [`SqlState::StatementCompletionUnknown`].
-    pub async fn execute(&mut self, text: &str, parameters: &[Value]) -> Result<Outcome> {
-        let parsed = parser::statement(text).inspect_err(|_| self.fail())?;
-        let outcome = self.step(parsed, parameters).await?;
-        self.sync().await.map(|()| outcome)
+    pub fn execute<'a>(
+        &'a mut self,
+        text: &'a str,
+        parameters: &'a [Value],
+    ) -> BoxedFuture<'a, Result<Outcome>> {
+        boxed(|| async move {
+            let parsed = parser::statement(text).inspect_err(|_| self.fail())?;
+            let outcome = self.step(parsed, parameters).await?;
+            self.sync().await.map(|()| outcome)
+        })
     }
 
     /// Runs a statement. Outside `BEGIN`, it joins an *implicit* transaction, which [`Session::sync`] commits.

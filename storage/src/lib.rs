@@ -24,12 +24,14 @@
 
 pub mod any;
 mod batch;
+mod boxed;
 pub mod btree;
 mod encoding;
 mod figure;
 mod format;
 pub mod inspect;
 pub mod journal;
+mod key;
 mod log;
 mod log_file;
 pub mod logstore;
@@ -43,6 +45,7 @@ mod std_fs;
 mod turn;
 pub mod verify;
 
+pub use boxed::{BoxedEngine, BoxedSnapshot};
 pub use btree::{BTree, BTreeOptions, BTreeSnapshot, Mode};
 pub use journal::{
     Journal, JournalEntry, JournalError, JournalOptions, JournalRecovery, JournalStats, SegmentId,

@@ -2,30 +2,53 @@
 //! comparison touches no other memory. Without them, a search would follow one pointer per key compared.
 
 use std::borrow::Cow;
+use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Bound;
 
 /// A key with an inline prefix. Prefixes sort like their keys, and the full keys break ties.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 struct KeyWithInlinePrefix<'a> {
     /// The first 16 bytes, filled with zeros.
     head: [u64; 2],
     key: Cow<'a, [u8]>,
 }
 
+impl Ord for KeyWithInlinePrefix<'_> {
+    #[inline]
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.head.cmp(&other.head).then_with(|| match (self.key.get(16..), other.key.get(16..)) {
+            (Some(rest), Some(other_rest)) => crate::key::compare(rest, other_rest),
+            // One key lies wholly in its prefix, so the other begins with it.
+            _ => self.key.len().cmp(&other.key.len()),
+        })
+    }
+}
+
+impl PartialOrd for KeyWithInlinePrefix<'_> {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+}
+
 impl<'a> KeyWithInlinePrefix<'a> {
+    #[inline]
     fn new(key: Cow<'a, [u8]>) -> Self {
-        let mut head = [0; 16];
-        let len = key.len().min(16);
-        head[..len].copy_from_slice(&key[..len]);
-        let [high, low] =
-            [0, 8].map(|at| head[at..].first_chunk().expect("each half of the 16-byte prefix has 8 bytes"));
-        Self { head: [u64::from_be_bytes(*high), u64::from_be_bytes(*low)], key }
+        Self { head: [first_word(&key), first_word(key.get(8..).unwrap_or_default())], key }
     }
 
     fn bound(key: Bound<&'a [u8]>) -> Bound<Self> {
         key.map(|key| Self::new(key.into()))
+    }
+}
+
+/// The first eight bytes, filled with zeros, as a big-endian number.
+#[inline]
+fn first_word(bytes: &[u8]) -> u64 {
+    match bytes.first_chunk() {
+        Some(word) => u64::from_be_bytes(*word),
+        None => bytes.iter().rev().fold(0, |word, byte| word >> 8 | u64::from(*byte) << 56),
     }
 }
 

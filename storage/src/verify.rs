@@ -7,11 +7,10 @@ use std::task::{Context, Poll, Waker};
 
 use contract::{Engine, Fs, TornTail};
 
-use crate::any::AnyEngine;
 pub use crate::any::Kind;
 pub use crate::std_fs::consistent_copy::copy;
 pub use crate::std_fs::lock_file::holder;
-use crate::{Journal, JournalOptions, StdFs};
+use crate::{BoxedEngine, Journal, JournalOptions, StdFs};
 
 impl Kind {
     /// The display name.
@@ -40,13 +39,13 @@ pub struct Sound {
 /// # Errors
 /// If the store is damaged.
 // `#[inline]` defers code generation to the caller, so programs that never call this function do not compile the
-// engines for `StdFs`.
+// journal for `StdFs`.
 #[inline]
 pub fn verify(root: &Path, folder: &str, kind: Kind) -> Result<Sound, Box<dyn Error>> {
     ready(verify_on(&StdFs::new(root), folder, kind))
 }
 
-/// Like [`verify`], on any file system. A program that already runs engines on `F` compiles no second copy of them.
+/// Like [`verify`], on any file system. A program that already runs a journal on `F` compiles no second copy of it.
 ///
 /// # Errors
 /// If the store is damaged.
@@ -58,7 +57,7 @@ pub async fn verify_on<F: Fs>(fs: &F, folder: &str, kind: Kind) -> Result<Sound,
             records: Some(recovery.entries.len()),
         });
     };
-    let store = AnyEngine::open(fs, folder, &options).await?;
+    let store = BoxedEngine::open(fs, folder, &options).await?;
     store.verify().await?;
     Ok(Sound { torn: store.torn_tails().to_vec(), records: None })
 }

@@ -14,7 +14,7 @@ mod bugs;
 pub mod small;
 mod snapshot;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::hash::Hash;
 
 use contract::{
@@ -36,10 +36,8 @@ pub struct Host<R: Replica, W> {
     /// The replica's view after its last event.
     view: View,
     fx: Effects<R>,
-    /// Writes and installations in flight.
-    pending: BTreeSet<Token>,
-    /// Messages and answers that wait for a write to be durable.
-    held: BTreeMap<Token, Vec<OutputAwaitingFlush<R::Message>>>,
+    /// Writes and installations in flight, sorted by token. Each has the messages and answers that wait for it.
+    pending: VecDeque<(Token, Vec<OutputAwaitingFlush<R::Message>>)>,
     waiting: BTreeMap<RequestId, W>,
     proposals: BTreeMap<Index, (Mark, RequestId)>,
     /// Reads that wait for an index to be applied.
@@ -72,8 +70,7 @@ impl<R: Replica, W> Host<R, W> {
             view: replica.view(),
             replica,
             fx,
-            pending: BTreeSet::new(),
-            held: BTreeMap::new(),
+            pending: VecDeque::new(),
             waiting: BTreeMap::new(),
             proposals: BTreeMap::new(),
             reads: BTreeSet::new(),
@@ -148,11 +145,11 @@ impl<R: Replica, W> Host<R, W> {
     /// A write or an installation is durable. Releases the messages and answers that waited for it, and notifies the
     /// replica.
     pub fn durable(&mut self, token: Token, driver: &mut impl Driver<R, W>) {
-        assert!(
-            self.pending.remove(&token),
-            "write {token} was reported durable twice, or was never started"
-        );
-        for held in self.held.remove(&token).unwrap_or_default() {
+        let Some((_, outputs)) = self.pending_write(Some(token)).and_then(|at| self.pending.remove(at))
+        else {
+            panic!("write {token} was reported durable twice, or was never started")
+        };
+        for held in outputs {
             match held {
                 OutputAwaitingFlush::Message(to, message) => driver.act(Action::Send { to, message }),
                 OutputAwaitingFlush::Answer(request, answer) => {
@@ -263,10 +260,19 @@ impl<R: Replica, W> Host<R, W> {
     /// Passes one event to the replica and carries out its effects.
     fn handle_event(&mut self, driver: &mut impl Driver<R, W>, event: impl FnOnce(&mut R, &mut Effects<R>)) {
         event(&mut self.replica, &mut self.fx);
+        self.end_event(driver);
+    }
+
+    /// It is not generic over the event, so all events share its code.
+    #[inline(never)]
+    fn end_event(&mut self, driver: &mut impl Driver<R, W>) {
         let after = self.replica.view();
-        let before = std::mem::replace(&mut self.view, after);
-        driver.stepped(&before, &after, self.fx.list());
+        driver.stepped(&self.view, &after, self.fx.list());
         driver.inspect(&self.replica, &after, self.fx.list());
+        self.view = after;
+        if self.fx.list().is_empty() {
+            return;
+        }
         let mut fx = std::mem::take(&mut self.fx);
         for effect in fx.drain() {
             self.carry_out(effect, driver);
@@ -280,8 +286,8 @@ impl<R: Replica, W> Host<R, W> {
         match effect {
             Effect::Send { to, message, after } => match self.pending_write(after) {
                 // Hold the message until the write that it depends on is durable.
-                Some(token) if !bugs::sends_before_write(self.bugs) => {
-                    self.held.entry(token).or_default().push(OutputAwaitingFlush::Message(to, message));
+                Some(at) if !bugs::sends_before_write(self.bugs) => {
+                    self.pending[at].1.push(OutputAwaitingFlush::Message(to, message));
                 }
                 _ => driver.act(Action::Send { to, message }),
             },
@@ -290,7 +296,7 @@ impl<R: Replica, W> Host<R, W> {
                 driver.act(Action::Disconnect { peer });
             }
             Effect::Persist { token, records } => {
-                self.pending.insert(token);
+                self.begin_write(token);
                 driver.act(Action::Write(Write::Records { token, records }));
             }
             Effect::Purge { below } => driver.act(Action::Write(Write::Purge { below })),
@@ -304,9 +310,7 @@ impl<R: Replica, W> Host<R, W> {
                 }
             }
             Effect::Reply { request, answer, after } => match self.pending_write(after) {
-                Some(token) => {
-                    self.held.entry(token).or_default().push(OutputAwaitingFlush::Answer(request, answer))
-                }
+                Some(at) => self.pending[at].1.push(OutputAwaitingFlush::Answer(request, answer)),
                 None => self.answer(request, Answer::Reply(answer), driver),
             },
             Effect::Controlled { request } => self.answer(request, Answer::Done, driver),
@@ -324,20 +328,27 @@ impl<R: Replica, W> Host<R, W> {
                 self.staged.add(&chunk, |offset, bytes| driver.spool(chunk.snapshot, offset, bytes))
             }
             Effect::Install { token, snapshot } => {
-                self.pending.insert(token);
+                self.begin_write(token);
                 let state = self.staged.take(snapshot);
                 driver.act(Action::Work(Work::Install { token, snapshot, state }));
             }
         }
     }
 
-    fn pending_write(&self, after: Option<Token>) -> Option<Token> {
-        after.filter(|token| self.pending.contains(token))
+    fn begin_write(&mut self, token: Token) {
+        if let Err(at) = self.pending.binary_search_by_key(&token, |(token, _)| *token) {
+            self.pending.insert(at, (token, Vec::new()));
+        }
+    }
+
+    /// The position of a write in `pending`.
+    fn pending_write(&self, token: Option<Token>) -> Option<usize> {
+        self.pending.binary_search_by_key(&token?, |(token, _)| *token).ok()
     }
 
     /// Drops the messages held for a peer, because their stream is gone.
     fn forget_held(&mut self, peer: NodeId) {
-        for held in self.held.values_mut() {
+        for (_, held) in &mut self.pending {
             held.retain(|held| !matches!(held, OutputAwaitingFlush::Message(to, _) if *to == peer));
         }
     }
@@ -350,7 +361,7 @@ impl<R: Replica, W> Host<R, W> {
     /// Restarts token numbering after the pending tokens, so that completed writes do not distinguish hosts. Call it
     /// between inputs.
     pub fn renumber(&mut self) {
-        self.fx = Effects::after(self.pending.last().copied().unwrap_or_default());
+        self.fx = Effects::after(self.pending.back().map(|(token, _)| *token).unwrap_or_default());
     }
 
     /// The replica's view after its last event.

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use contract::Time;
-use storage::any::AnyEngine;
+use storage::BoxedEngine;
 use tokio::task::LocalSet;
 use transaction::{Database, Environment, LocalBoxFuture, LocalLink, Options};
 
@@ -22,7 +22,7 @@ const TIMEOUT: Duration = Duration::from_secs(3600);
 /// A transactional store that is open, and locked against other processes.
 pub struct LocalDatabase {
     folder: PathBuf,
-    link: LocalLink<AnyEngine<Disk>>,
+    link: LocalLink<BoxedEngine<Disk>>,
 }
 
 /// Its clock counts from 1970.

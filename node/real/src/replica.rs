@@ -10,7 +10,7 @@ use node::{HostOptions, PlacedSetup, ReplicaFactory, Server, Setup};
 use protocols::MultiService;
 use protocols::any::{AnyOptions, AnyReplica, ProtocolKind};
 use serde_json::{Map, Value};
-use storage::any::AnyEngine;
+use storage::BoxedEngine;
 
 use crate::config::Config;
 use crate::disk::Disk;
@@ -29,7 +29,7 @@ const SHARD_LOG_ENTRIES: u64 = 2000;
 pub(crate) const GROUP: GroupId = GroupId(0);
 
 /// The replicas with their journal, engines and service.
-pub(crate) type ReplicaServer = Server<AnyReplica, RealService, AnyEngine<Disk>, RealEnv>;
+pub(crate) type ReplicaServer = Server<AnyReplica, RealService, BoxedEngine<Disk>, RealEnv>;
 
 /// A protocol that a server can run.
 #[derive(Clone, Copy, Debug)]
@@ -150,8 +150,11 @@ struct ReplicaParts {
     observer: Rc<ServerObserver>,
 }
 
-impl ReplicaFactory<AnyReplica, RealService, AnyEngine<Disk>, RealEnv> for ReplicaParts {
-    fn replica(&self, assignment: &Assignment) -> (Setup<AnyReplica, AnyEngine<Disk>, RealEnv>, RealService) {
+impl ReplicaFactory<AnyReplica, RealService, BoxedEngine<Disk>, RealEnv> for ReplicaParts {
+    fn replica(
+        &self,
+        assignment: &Assignment,
+    ) -> (Setup<AnyReplica, BoxedEngine<Disk>, RealEnv>, RealService) {
         let (Assignment { group, replica: me, founders, .. }, settings) =
             (assignment.clone(), &self.settings);
         let setup = Setup {

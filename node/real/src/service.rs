@@ -98,9 +98,7 @@ impl Service for RealService {
     ) -> Result<Result<RealRet, Rejection>, EngineError> {
         Ok(match self {
             Self::Whole(service) => service.apply(entry, store, batch).await?.map(ByStore::Whole),
-            Self::Sharded(service) => {
-                Box::pin(service.apply(entry, store, batch)).await?.map(ByStore::sharded)
-            }
+            Self::Sharded(service) => service.apply(entry, store, batch).await?.map(ByStore::sharded),
         })
     }
 
@@ -108,7 +106,7 @@ impl Service for RealService {
         match (self, op) {
             (Self::Whole(service), ByStore::Whole(op)) => service.query(op, store).await.map(ByStore::Whole),
             (Self::Sharded(service), ByStore::Sharded(op)) => {
-                Box::pin(service.query(op, store)).await.map(ByStore::sharded)
+                service.query(op, store).await.map(ByStore::sharded)
             }
             _ => unreachable!("a request for the other kind of store reached a replica"),
         }

@@ -5,9 +5,9 @@ use std::path::{Path, PathBuf};
 
 use contract::{Batch, Durability, Engine, EngineError, Fs, FsError, Pair, Range, ReadStore};
 use futures::FutureExt;
-use storage::StdFs;
-use storage::any::{AnyEngine, NAMES, Tuning};
+use storage::any::{NAMES, Tuning};
 use storage::verify::{Kind, Sound, verify_on};
+use storage::{BoxedEngine, StdFs};
 
 use crate::config::engine_options;
 use crate::disk::{Disk, create_folder};
@@ -20,7 +20,7 @@ const CACHE_BYTES: usize = 128 << 20;
 /// A store that is open, and locked against other processes.
 pub struct Store {
     folder: PathBuf,
-    pub(crate) engine: AnyEngine<Disk>,
+    pub(crate) engine: BoxedEngine<Disk>,
 }
 
 /// Runs a future whose file operations all block.
@@ -33,7 +33,7 @@ fn poll_to_end<T>(future: impl Future<Output = T>) -> T {
     }
 }
 
-/// Like [`storage::verify::verify`], but on the server's engines, so that a program holds no second copy of them.
+/// Like [`storage::verify::verify`], but on the server's disk, so that a program holds no second copy of the journal.
 ///
 /// # Errors
 /// If the store is damaged.
@@ -96,7 +96,7 @@ impl Store {
         tuning.cache_bytes = Some(CACHE_BYTES);
         let (disk, options) = (Disk::plain(StdFs::new(folder)), engine_options(engine)?.tuned(&tuning));
         let engine =
-            poll_to_end(AnyEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
+            poll_to_end(BoxedEngine::open(&disk, ".", &options)).map_err(ServerError::storage(folder))?;
         Ok(Self { folder: folder.to_owned(), engine })
     }
 

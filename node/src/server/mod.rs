@@ -142,6 +142,7 @@ where
         group.inner.seat.sender(from, route).map(|peer| (group, peer))
     }
 
+    #[inline(always)]
     fn on_message(&self, route: GroupId, from: NodeId, message: R::Message) {
         match (self.ends(route, from), &self.placement) {
             (Some((group, peer)), _) => group.on_message(peer, message),

@@ -88,7 +88,10 @@ pub(crate) async fn applied_mark(store: &impl ReadStore) -> Result<Mark, HostErr
 pub(crate) fn put_applied_mark(batch: &mut Batch, mark: Mark) {
     // `mark` encodes as two varints of at most 10 bytes each, so 20 bytes are enough.
     let bytes = postcard::to_extend(&mark, Vec::with_capacity(20)).expect("encoding to a Vec cannot fail");
-    batch.put(APPLIED, bytes);
+    // The spare byte is for the engine's prefix.
+    let mut key = Vec::with_capacity(APPLIED.len() + 1);
+    key.extend_from_slice(APPLIED);
+    batch.put(key, bytes);
 }
 
 pub(crate) type KeyValuePairs = Vec<(Vec<u8>, Vec<u8>)>;

@@ -58,8 +58,11 @@ pub(crate) fn repeated<R: serde::de::DeserializeOwned>(
     session: &[u8],
     seq: u64,
 ) -> Option<Result<R, Rejection>> {
-    let (last, answer): (u64, R) = decode(session, "a session");
-    (seq <= last).then(|| if seq == last { Ok(answer) } else { Err(Rejection::Stale) })
+    // Only a repeat needs the answer, which follows the number.
+    let last: u64 = decode(session, "a session");
+    (seq <= last).then(|| {
+        if seq == last { Ok(decode::<(u64, R)>(session, "a session").1) } else { Err(Rejection::Stale) }
+    })
 }
 
 async fn value(store: &impl ReadStore, key: &[u8]) -> Result<Option<Bytes>, EngineError> {
@@ -97,7 +100,7 @@ impl KvService {
                 Ret::Done
             }
             Op::Append { key, value: added } => {
-                let mut bytes = value(store, &key).await?.map_or_else(Vec::new, |old| old.to_vec());
+                let mut bytes = store.get(&user_key(&key)).await?.unwrap_or_default();
                 bytes.extend_from_slice(&added);
                 batch.put(user_key(&key), bytes);
                 Ret::Done
@@ -159,7 +162,8 @@ impl Service for KvService {
         let Request { client, seq, op } = Self::decode(&command.data);
         assert!(seq > 0, "session sequence numbers start at 1");
         // A retry can put a command in the log twice. Answer the duplicate from the session (Raft §8).
-        if let Some(session) = store.get(&session_key(client)).await?
+        let key = session_key(client);
+        if let Some(session) = store.get(&key).await?
             && let Some(answer) = bugs::stored_answer(self.bugs, repeated(&session, seq))
         {
             return Ok(answer);
@@ -170,7 +174,7 @@ impl Service for KvService {
         };
         let mut session = encode(&(seq, &answer), "a session");
         bugs::keep_command(self.bugs, &mut session, &command.data);
-        batch.put(session_key(client), session);
+        batch.put(key, session);
         Ok(Ok(answer))
     }
 

@@ -104,7 +104,7 @@ pub fn behind(key: &[u8]) -> Vec<u8> {
 
 /// The user key and the timestamp of a version; `None` if the bytes are no version's key.
 pub fn split_version_key(encoded: &[u8]) -> Option<(Vec<u8>, Timestamp)> {
-    let (groups, timestamp) = encoded.split_at_checked(encoded.len().checked_sub(TIMESTAMP_BYTES)?)?;
+    let (groups, at) = split_timestamp(encoded)?;
     let (mut key, mut ended) = (Vec::with_capacity(groups.len()), false);
     for group in groups.chunks(GROUP + 1) {
         let (bytes, marker) = group.split_at_checked(GROUP)?;
@@ -116,8 +116,14 @@ pub fn split_version_key(encoded: &[u8]) -> Option<(Vec<u8>, Timestamp)> {
         key.extend_from_slice(used);
         ended = padding > 0;
     }
-    let at = Timestamp(!u64::from_be_bytes(timestamp.try_into().ok()?));
     ended.then_some((key, at))
+}
+
+/// The groups and the timestamp of a version's key.
+#[inline]
+fn split_timestamp(encoded: &[u8]) -> Option<(&[u8], Timestamp)> {
+    let (groups, timestamp) = encoded.split_last_chunk::<TIMESTAMP_BYTES>()?;
+    Some((groups, Timestamp(!u64::from_be_bytes(*timestamp))))
 }
 
 /// Adds the value of a key as of a timestamp to a batch.
@@ -145,14 +151,21 @@ pub async fn newest_pair(
     let (from, to) = (version_key(key, at), behind(key));
     let found = store.scan(Range::between(&from, &to).of(family), 1).await?;
     let Some((encoded, value)) = found.into_iter().next() else { return Ok(None) };
-    let (found, written) = split(&encoded)?;
-    assert_eq!(found, key, "a scan of one key's versions returned another key");
+    let (groups, written) = split_timestamp(&encoded).ok_or_else(malformed_key)?;
+    if groups != &from[..from.len() - TIMESTAMP_BYTES] {
+        // No other well-formed key lies between the bounds.
+        panic!("a scan of one key's versions returned another key: {:?}", split(&encoded)?.0);
+    }
     assert!(written <= at, "the scan returned a version newer than the read timestamp");
     Ok(Some((written, value)))
 }
 
 fn split(encoded: &[u8]) -> Result<(Vec<u8>, Timestamp), EngineError> {
-    split_version_key(encoded).ok_or_else(|| malformed("version key is malformed"))
+    split_version_key(encoded).ok_or_else(malformed_key)
+}
+
+fn malformed_key() -> EngineError {
+    malformed("version key is malformed")
 }
 
 fn malformed(what: &'static str) -> EngineError {
@@ -169,11 +182,13 @@ pub struct Version {
 }
 
 /// The kind of a version.
+#[inline]
 fn kind(encoded: &[u8]) -> Result<u8, EngineError> {
     encoded.first().copied().ok_or_else(|| malformed("version value is empty"))
 }
 
 /// Whether readers skip this version.
+#[inline]
 fn is_mark(encoded: &[u8]) -> Result<bool, EngineError> {
     Ok(kind(encoded)? > PUT)
 }
@@ -275,9 +290,10 @@ impl<'a, S: ReadStore> Versions<'a, S> {
             let (wanted, mut failure) = ((limit - pairs.len()).clamp(CHUNK, CHUNK_MAX), None);
             let mut take = |encoded: &[u8], value: &[u8]| {
                 encoded.clone_into(&mut last);
-                let (key, written) = split(encoded)?;
-                let groups = &encoded[..encoded.len() - TIMESTAMP_BYTES];
+                // Most versions are passed over, so their keys stay encoded.
+                let (groups, written) = split_timestamp(encoded).ok_or_else(malformed_key)?;
                 if written <= at && groups != found && !is_mark(value)? {
+                    let (key, _) = split(encoded)?;
                     pairs.extend((kind(value)? == PUT).then(|| (key, value[1..].to_vec())));
                     groups.clone_into(&mut found);
                 }

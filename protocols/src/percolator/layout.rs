@@ -34,7 +34,8 @@ pub(super) const CLOCKS_KEY: &[u8] = b"m";
 pub(super) const GARBAGE_KEY: &[u8] = b"g";
 
 pub(super) fn encode(value: &impl Serialize) -> Vec<u8> {
-    postcard::to_stdvec(value).expect("encoding to a Vec cannot fail")
+    // Most values fit, so the vector need not grow.
+    postcard::to_extend(value, Vec::with_capacity(48)).expect("encoding to a Vec cannot fail")
 }
 
 pub(super) fn decode<'a, T: Deserialize<'a>>(bytes: &'a [u8], what: &str) -> T {

@@ -73,6 +73,7 @@
 //! - A lock carries a minimum commit timestamp. Readers below it ignore the lock.
 //! - The paper's observers and notifications (§2.4) are not implemented.
 
+mod any_store;
 mod bugs;
 mod columns;
 mod display;

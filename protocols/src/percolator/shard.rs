@@ -1,5 +1,7 @@
 //! The service of a data group, which is a replica group that holds regions.
 
+use std::sync::Arc;
+
 use contract::{Batch, Bugs, Bytes, EngineError, GroupId, Order, Range, ReadStore, Time};
 
 use crate::mvcc::{GarbageCollection, Timestamp, split_version_key, version_key};
@@ -21,6 +23,8 @@ pub struct Shard {
     pub bugs: Bugs,
     group: GroupId,
     founding: Vec<Region>,
+    /// The span table that the latest command read, as stored and decoded. It rarely changes.
+    decoded: Option<(Option<Vec<u8>>, Arc<SpanTable>)>,
     /// Unused unless a bug is planted.
     pub(super) volatile: bugs::InMemoryMaxReadTimestamp,
 }
@@ -28,15 +32,19 @@ pub struct Shard {
 impl Shard {
     /// The service of `group`. It starts with the founding regions that name this group.
     pub fn new(bugs: Bugs, group: GroupId, founding: Vec<Region>) -> Self {
-        Self { bugs, group, founding, volatile: Default::default() }
+        Self { bugs, group, founding, decoded: None, volatile: Default::default() }
     }
 
-    async fn span_table(&self, store: &impl ReadStore) -> Result<SpanTable, EngineError> {
-        let stored = store.get(SPAN_TABLE_KEY).await?;
-        Ok(match stored {
-            Some(bytes) => decode(&bytes, "the span table"),
-            None => SpanTable::founding(&self.founding, self.group),
-        })
+    async fn span_table(&self, store: &impl ReadStore) -> Result<Arc<SpanTable>, EngineError> {
+        Ok(self.decode_span_table(&store.get(SPAN_TABLE_KEY).await?))
+    }
+
+    fn decode_span_table(&self, stored: &Option<Vec<u8>>) -> Arc<SpanTable> {
+        match (&self.decoded, stored) {
+            (Some((known, span_table)), _) if known == stored => Arc::clone(span_table),
+            (_, Some(bytes)) => Arc::new(decode(bytes, "the span table")),
+            (_, None) => Arc::new(SpanTable::founding(&self.founding, self.group)),
+        }
     }
 
     pub(super) async fn clocks(&self, store: &impl ReadStore) -> Result<GroupClocks, EngineError> {
@@ -71,7 +79,7 @@ impl Shard {
         version: u64,
         span: &Span,
     ) -> Result<bool, EngineError> {
-        Ok(self.serves(&self.span_table(store).await?, version, RequiredKeys::Span(span)))
+        Ok(self.serves(&*self.span_table(store).await?, version, RequiredKeys::Span(span)))
     }
 }
 
@@ -203,7 +211,9 @@ impl Shard {
     ) -> Result<Ret, EngineError> {
         let before = self.clocks(store).await?;
         let mut clocks = before.advance_to(now);
-        let mut span_table = self.span_table(store).await?;
+        let stored = store.get(SPAN_TABLE_KEY).await?;
+        let mut span_table = self.decode_span_table(&stored);
+        self.decoded = Some((stored, Arc::clone(&span_table)));
         let mut changes = Batch::default();
         let answer = if self.serves(&span_table, version, keys(&op)) {
             // Track the highest timestamp among reads that have `noted` set. Async and one-phase commits choose a
@@ -219,7 +229,7 @@ impl Shard {
                     collected
                 }
                 ShardOp::Freeze { span, version } => {
-                    view.freeze(span, version, &mut span_table, &mut changes).await
+                    view.freeze(span, version, Arc::make_mut(&mut span_table), &mut changes).await
                 }
                 ShardOp::Install { span, version, content } => {
                     let known = GroupClocks {
@@ -228,7 +238,8 @@ impl Shard {
                         safepoint: content.safepoint,
                         ..clocks
                     };
-                    let installed = view.install(span, version, content, &mut span_table, &mut changes);
+                    let installed =
+                        view.install(span, version, content, Arc::make_mut(&mut span_table), &mut changes);
                     if installed.is_ok() {
                         // Merge in the source group's clock, highest read timestamp and safepoint, so that none of them
                         // goes backwards for the moved region.
@@ -237,7 +248,7 @@ impl Shard {
                     installed
                 }
                 ShardOp::Release { span, version } => {
-                    view.release(&span, version, &mut span_table, &mut changes)
+                    view.release(&span, version, Arc::make_mut(&mut span_table), &mut changes)
                 }
                 ShardOp::Sizes => view.sizes(&span_table).await.map(Ret::Held).map_err(Refusal::from),
                 op => view.effect(&op, &mut changes).await,

@@ -5,11 +5,12 @@ use std::hash::{Hash, Hasher};
 
 use contract::placement::{Heartbeat, Orders};
 use contract::{
-    Batch, Bugs, Bytes, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service,
-    Standing, WireSize,
+    Batch, BoxedFuture, Bugs, Bytes, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request,
+    Service, Standing, WireSize, boxed,
 };
 use serde::{Deserialize, Serialize};
 
+use super::any_store::AnyStore;
 use super::op::encoded_size;
 use super::{
     Layout, Op, PercolatorService, PlacementOp, RangeOp, Region, Ret, SchedulerOp, ShardOp, bugs, layout,
@@ -151,6 +152,68 @@ impl StoreService {
         Self { layout: Some(first), ..self }
     }
 
+    fn apply_on<'a>(
+        &'a mut self,
+        entry: &'a Entry,
+        store: &'a AnyStore<'_>,
+        batch: &'a mut Batch,
+    ) -> BoxedFuture<'a, Result<Result<StoreRet, Rejection>, EngineError>> {
+        boxed(|| async move {
+            let Some(command) = entry.command() else { return Ok(Ok(Ret::Done.into())) };
+            let Request { op, .. }: Request<StoreOp> = layout::decode(&command.data, "a command");
+            Ok(Ok(match (&mut self.percolator, op) {
+                (PercolatorService::Scheduler(scheduler), StoreOp::Scheduler(op)) => {
+                    scheduler.apply(op, store, batch).await?.into()
+                }
+                (PercolatorService::Shard(shard), StoreOp::Shard { version, op }) => {
+                    bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
+                    shard.apply(version, op, command.proposed_at, store, batch).await?.into()
+                }
+                (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
+                    bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
+                    shard.apply_range(version, &op, command.proposed_at, store, batch).await?
+                }
+                (_, StoreOp::Placement(op)) => self.place(&op, store, batch).await?,
+                (_, StoreOp::IsCollecting) => is_collecting(store).await?,
+                _ => Ret::NotHere.into(),
+            }))
+        })
+    }
+
+    fn query_on<'a>(
+        &'a self,
+        op: &'a StoreOp,
+        store: &'a AnyStore<'_>,
+    ) -> BoxedFuture<'a, Result<StoreRet, EngineError>> {
+        boxed(|| async move {
+            Ok(match (&self.percolator, op) {
+                (PercolatorService::Scheduler(scheduler), StoreOp::Scheduler(read)) => {
+                    scheduler.query(read, store).await?.into()
+                }
+                (PercolatorService::Shard(shard), StoreOp::Shard { version, op }) => {
+                    shard.query(*version, op, store).await?.into()
+                }
+                (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
+                    shard.query_range(*version, op, store).await?
+                }
+                (_, StoreOp::Placement(read)) => self.place(read, store, &mut Batch::default()).await?,
+                (_, StoreOp::IsCollecting) => is_collecting(store).await?,
+                _ => Ret::NotHere.into(),
+            })
+        })
+    }
+
+    fn report_on<'a>(
+        &'a self,
+        standing: &'a Standing,
+        store: &'a AnyStore<'_>,
+    ) -> BoxedFuture<'a, Result<Vec<(GroupId, StoreOp)>, EngineError>> {
+        boxed(|| async move {
+            let reports = self.percolator.report(standing, store).await?;
+            Ok(reports.into_iter().map(|(group, op)| (group, op.into())).collect())
+        })
+    }
+
     async fn place(
         &self,
         op: &PlacementOp,
@@ -206,41 +269,11 @@ impl Service for StoreService {
         store: &impl ReadStore,
         batch: &mut Batch,
     ) -> Result<Result<StoreRet, Rejection>, EngineError> {
-        let Some(command) = entry.command() else { return Ok(Ok(Ret::Done.into())) };
-        let Request { op, .. }: Request<StoreOp> = layout::decode(&command.data, "a command");
-        Ok(Ok(match (&mut self.percolator, op) {
-            (PercolatorService::Scheduler(scheduler), StoreOp::Scheduler(op)) => {
-                scheduler.apply(op, store, batch).await?.into()
-            }
-            (PercolatorService::Shard(shard), StoreOp::Shard { version, op }) => {
-                bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
-                shard.apply(version, op, command.proposed_at, store, batch).await?.into()
-            }
-            (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
-                bugs::forget_reads_of_old_epoch(shard, entry.mark.epoch);
-                shard.apply_range(version, &op, command.proposed_at, store, batch).await?
-            }
-            (_, StoreOp::Placement(op)) => self.place(&op, store, batch).await?,
-            (_, StoreOp::IsCollecting) => is_collecting(store).await?,
-            _ => Ret::NotHere.into(),
-        }))
+        self.apply_on(entry, &AnyStore::new(store), batch).await
     }
 
     async fn query(&self, op: &StoreOp, store: &impl ReadStore) -> Result<StoreRet, EngineError> {
-        Ok(match (&self.percolator, op) {
-            (PercolatorService::Scheduler(scheduler), StoreOp::Scheduler(read)) => {
-                scheduler.query(read, store).await?.into()
-            }
-            (PercolatorService::Shard(shard), StoreOp::Shard { version, op }) => {
-                shard.query(*version, op, store).await?.into()
-            }
-            (PercolatorService::Shard(shard), StoreOp::Range { version, op }) => {
-                shard.query_range(*version, op, store).await?
-            }
-            (_, StoreOp::Placement(read)) => self.place(read, store, &mut Batch::default()).await?,
-            (_, StoreOp::IsCollecting) => is_collecting(store).await?,
-            _ => Ret::NotHere.into(),
-        })
+        self.query_on(op, &AnyStore::new(store)).await
     }
 
     async fn report(
@@ -248,8 +281,7 @@ impl Service for StoreService {
         standing: &Standing,
         store: &impl ReadStore,
     ) -> Result<Vec<(GroupId, StoreOp)>, EngineError> {
-        let reports = self.percolator.report(standing, store).await?;
-        Ok(reports.into_iter().map(|(group, op)| (group, op.into())).collect())
+        self.report_on(standing, &AnyStore::new(store)).await
     }
 
     fn advice(answer: &StoreRet) -> Option<(GroupId, Control)> {

@@ -3,18 +3,20 @@
 use std::collections::BTreeSet;
 
 use contract::{Membership, NodeId};
+use smallvec::SmallVec;
 
 /// The highest value that a quorum has reached. A joint membership needs a quorum of each set of voters.
 pub(super) fn quorum_value<T: Copy + Ord>(membership: &Membership, reached: impl Fn(NodeId) -> T) -> T {
     let by_majority = |voters: &BTreeSet<NodeId>| {
-        let mut values: Vec<T> = voters.iter().map(|voter| reached(*voter)).collect();
+        let mut values: SmallVec<[T; 8]> = voters.iter().map(|voter| reached(*voter)).collect();
         values.sort_unstable();
         // Take the lower median: it is the highest value that a majority of the voters has reached.
         values.get(values.len().saturating_sub(1) / 2).copied()
     };
     let quorum_value = by_majority(&membership.voters).expect("a leader's membership must have a voter");
     // Joint consensus also needs a majority of the old voters (§6). Outside joint consensus, `outgoing` is empty.
-    by_majority(&membership.outgoing).map_or(quorum_value, |outgoing| outgoing.min(quorum_value))
+    let outgoing = Some(&membership.outgoing).filter(|voters| !voters.is_empty());
+    outgoing.and_then(by_majority).map_or(quorum_value, |outgoing| outgoing.min(quorum_value))
 }
 
 #[cfg(test)]

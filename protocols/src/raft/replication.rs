@@ -193,6 +193,10 @@ impl Raft {
     /// Commits the entries that a quorum holds durably (§5.3).
     pub(super) fn advance_commit(&mut self, fx: &mut Effects<Self>) {
         let (leading, me) = (self.leading(), self.cluster.me);
+        // The acks after a quorum's have nothing left to commit.
+        if self.commit == self.log.last().index {
+            return;
+        }
         // The leader counts only its durable entries, because it writes in parallel with its followers.
         let own = bugs::own_match_index(self, self.log.durable());
         let held = |voter| if voter == me { own } else { leading.peer(voter).matched };

@@ -15,7 +15,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use contract::Bytes;
+use contract::{BoxedFuture, Bytes, boxed};
 use futures::future::join_all;
 use protocols::percolator::{Mutation, MutationKind, Prewrite, Ret, ShardOp, Timestamp};
 
@@ -43,37 +43,39 @@ fn bytes_of(key: &Bytes, kind: &MutationKind) -> usize {
 
 impl Transaction {
     /// Commits the writes, if there are any. Only [`Error::Unknown`] leaves the outcome open.
-    pub async fn commit(mut self) -> Result<(), Error> {
-        let Some(first_write) = self.writes.keys().next() else {
-            self.rollback();
-            return Ok(());
-        };
-        // If the transaction holds pessimistic locks, keep the primary key that those locks point to. Other clients
-        // look up the transaction's status at that key.
-        let primary = self.acquired.first().unwrap_or(first_write).clone();
-        std::mem::take(&mut self.read_ahead).add_reads_to(&mut self.reads);
-        let mutations = self.take_mutations();
-        let keys: Vec<Bytes> = mutations.keys().cloned().collect();
-        self.spans = scan::merged(std::mem::take(&mut self.spans));
-        self.leave_if_due()?;
-        let mut mode = self.mode_for(&mutations);
-        if mode == CommitMode::OnePhase {
-            if let Some(done) = self.commit_one_phase(&mutations, &primary, &keys).await {
-                return done;
+    pub fn commit(mut self) -> BoxedFuture<'static, Result<(), Error>> {
+        boxed(|| async move {
+            let Some(first_write) = self.writes.keys().next() else {
+                self.rollback();
+                return Ok(());
+            };
+            // If the transaction holds pessimistic locks, keep the primary key that those locks point to. Other clients
+            // look up the transaction's status at that key.
+            let primary = self.acquired.first().unwrap_or(first_write).clone();
+            std::mem::take(&mut self.read_ahead).add_reads_to(&mut self.reads);
+            let mutations = self.take_mutations();
+            let keys: Vec<Bytes> = mutations.keys().cloned().collect();
+            self.spans = scan::merged(std::mem::take(&mut self.spans));
+            self.leave_if_due()?;
+            let mut mode = self.mode_for(&mutations);
+            if mode == CommitMode::OnePhase {
+                if let Some(done) = self.commit_one_phase(&mutations, &primary, &keys).await {
+                    return done;
+                }
+                mode = CommitMode::AsyncCommit;
             }
-            mode = CommitMode::AsyncCommit;
-        }
-        match self.prewrite(mode, &mutations, &primary, &keys).await {
-            Ok(least) if mode.shards_choose() => {
-                self.commit_in_background(keys, least);
-                Ok(())
+            match self.prewrite(mode, &mutations, &primary, &keys).await {
+                Ok(least) if mode.shards_choose() => {
+                    self.commit_in_background(keys, least);
+                    Ok(())
+                }
+                Ok(_) => self.commit_primary(primary, keys).await,
+                // With async commit, the transaction is committed once all keys are prewritten. The prewrites may all have
+                // succeeded despite the timeout, and a delayed duplicate may yet. So do not roll back.
+                Err(Error::Timeout) if mode.shards_choose() => Err(Error::Unknown),
+                Err(failed) => self.abort(keys, failed),
             }
-            Ok(_) => self.commit_primary(primary, keys).await,
-            // With async commit, the transaction is committed once all keys are prewritten. The prewrites may all have
-            // succeeded despite the timeout, and a delayed duplicate may yet. So do not roll back.
-            Err(Error::Timeout) if mode.shards_choose() => Err(Error::Unknown),
-            Err(failed) => self.abort(keys, failed),
-        }
+        })
     }
 
     fn take_mutations(&mut self) -> Mutations {

@@ -6,7 +6,7 @@ use std::ops::RangeInclusive;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Bugs, Bytes, GroupId, Order, Time};
+use contract::{BoxedFuture, Bugs, Bytes, GroupId, Order, Time, boxed};
 use futures::future::join_all;
 use protocols::percolator::{
     Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, StoreRet, Timestamp,
@@ -177,6 +177,14 @@ impl Database {
         parts.into_iter().map(|(index, keys)| (regions[index].clone(), keys)).collect()
     }
 
+    /// The group and the version of the region that holds all of these keys.
+    fn common_region(&self, keys: &[Bytes]) -> Option<(GroupId, u64)> {
+        let regions = self.regions.borrow();
+        let mut indices = keys.iter().map(|key| index_of(&regions, key));
+        let first = indices.next()?;
+        indices.all(|index| index == first).then(|| (regions[first].group, regions[first].version))
+    }
+
     /// Asks the data group that holds all of these keys. Returns `None` if they span several regions.
     pub(crate) async fn ask_together(
         &self,
@@ -185,10 +193,9 @@ impl Database {
         until: Time,
     ) -> Result<Option<Ret>, RequestTimeout> {
         loop {
-            let parts = self.by_region(keys);
-            let [(region, _)] = &parts[..] else { return Ok(None) };
-            let op = StoreOp::Shard { version: region.version, op: op.clone() };
-            match self.call(region.group, op, until).await? {
+            let Some((group, version)) = self.common_region(keys) else { return Ok(None) };
+            let op = StoreOp::Shard { version, op: op.clone() };
+            match self.call(group, op, until).await? {
                 Ret::NotHere => self.refresh(until).await?,
                 answer => return Ok(Some(answer)),
             }
@@ -231,21 +238,23 @@ impl Database {
     }
 
     /// The value of a key as of a timestamp.
-    pub(crate) async fn get(
-        &self,
-        key: &Bytes,
+    pub(crate) fn get<'a>(
+        &'a self,
+        key: &'a Bytes,
         at: Timestamp,
         until: Time,
-    ) -> Result<Option<Bytes>, RequestTimeout> {
-        let noted = self.options.mode.shards_choose();
-        loop {
-            let op = ShardOp::Get { key: key.clone(), at, noted };
-            match self.ask(key, op, until).await? {
-                Ret::Value(value) => return Ok(value),
-                Ret::Locked(lock) => self.wait_for(lock, until).await?,
-                other => unreachable!("unexpected answer to Get: {other}"),
+    ) -> BoxedFuture<'a, Result<Option<Bytes>, RequestTimeout>> {
+        boxed(|| async move {
+            let noted = self.options.mode.shards_choose();
+            loop {
+                let op = ShardOp::Get { key: key.clone(), at, noted };
+                match self.ask(key, op, until).await? {
+                    Ret::Value(value) => return Ok(value),
+                    Ret::Locked(lock) => self.wait_for(lock, until).await?,
+                    other => unreachable!("unexpected answer to Get: {other}"),
+                }
             }
-        }
+        })
     }
 }
 

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use contract::{Bytes, Time};
+use contract::{BoxedFuture, Bytes, Time, boxed};
 use protocols::percolator::{LockInfo, RangeOp, Region, Ret, ShardOp, StoreOp, Timestamp};
 
 use crate::database::Database;
@@ -45,27 +45,33 @@ impl Database {
     }
 
     /// Resolves a lock if its transaction has ended, and returns whether it has.
-    pub(crate) async fn resolve_if_ended(&self, lock: LockInfo, until: Time) -> Result<bool, RequestTimeout> {
-        self.env.observe(Event::LockMet);
-        let LockInfo { key, primary, start, .. } = lock;
-        let status = ShardOp::CheckStatus { primary: primary.clone(), start };
-        let commit = match self.ask(&primary, status, until).await? {
-            Ret::Committed { commit } => Some(commit),
-            Ret::RolledBack => None,
-            Ret::Locked(LockInfo { expired: true, secondaries: Some(others), min_commit, .. }) => {
-                self.decide(primary, others, start, min_commit, until).await?;
-                return Ok(true);
+    pub(crate) fn resolve_if_ended(
+        &self,
+        lock: LockInfo,
+        until: Time,
+    ) -> BoxedFuture<'_, Result<bool, RequestTimeout>> {
+        boxed(|| async move {
+            self.env.observe(Event::LockMet);
+            let LockInfo { key, primary, start, .. } = lock;
+            let status = ShardOp::CheckStatus { primary: primary.clone(), start };
+            let commit = match self.ask(&primary, status, until).await? {
+                Ret::Committed { commit } => Some(commit),
+                Ret::RolledBack => None,
+                Ret::Locked(LockInfo { expired: true, secondaries: Some(others), min_commit, .. }) => {
+                    self.decide(primary, others, start, min_commit, until).await?;
+                    return Ok(true);
+                }
+                Ret::Locked(_) => return Ok(false),
+                other => unreachable!("unexpected answer to CheckStatus: {other}"),
+            };
+            // A scan starts again after each lock, so resolving many locks one by one would take quadratic time.
+            if self.ended.borrow_mut().has_many_with(start, &key) {
+                self.resolve_region(&key, start, commit, until).await?;
+            } else {
+                self.resolve(&[key], start, commit, until).await?;
             }
-            Ret::Locked(_) => return Ok(false),
-            other => unreachable!("unexpected answer to CheckStatus: {other}"),
-        };
-        // A scan starts again after each lock, so resolving many locks one by one would take quadratic time.
-        if self.ended.borrow_mut().has_many_with(start, &key) {
-            self.resolve_region(&key, start, commit, until).await?;
-        } else {
-            self.resolve(&[key], start, commit, until).await?;
-        }
-        Ok(true)
+            Ok(true)
+        })
     }
 
     /// Decides an async commit whose client is gone. It has committed if all its keys are prewritten.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use contract::{GroupId, Order, Time};
+use contract::{BoxedFuture, GroupId, Order, Time, boxed};
 use protocols::percolator::{
     Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, StoreRet, Timestamp,
 };
@@ -19,25 +19,27 @@ impl Database {
     ///
     /// The old group freezes the region and returns its data, and the new group installs it. The scheduler records
     /// this, and the old group drops the data (MIT 6.5840, shardkv).
-    pub async fn finish_move(&self, region: Region, until: Time) -> Result<(), RequestTimeout> {
-        let Region { span, version, group, moving_from } = region;
-        let Some(from) = moving_from else { return Ok(()) };
-        let ask = async |group, op| self.call(group, StoreOp::Shard { version, op }, until).await;
-        let content = match ask(from, ShardOp::Freeze { span: span.clone(), version }).await? {
-            Ret::Content(content) => content,
-            // Another mover has already finished this move.
-            Ret::NotHere => return Ok(()),
-            other => unreachable!("unexpected answer to Freeze: {other}"),
-        };
-        match ask(group, ShardOp::Install { span: span.clone(), version, content }).await? {
-            Ret::Done => {}
-            other => unreachable!("unexpected answer to Install: {other}"),
-        }
-        let moved = SchedulerOp::Moved { start: span.start.clone(), version };
-        self.call(SCHEDULER, StoreOp::Scheduler(moved), until).await?;
-        ask(from, ShardOp::Release { span, version }).await?;
-        self.env.observe(Event::RegionMoved);
-        Ok(())
+    pub fn finish_move(&self, region: Region, until: Time) -> BoxedFuture<'_, Result<(), RequestTimeout>> {
+        boxed(|| async move {
+            let Region { span, version, group, moving_from } = region;
+            let Some(from) = moving_from else { return Ok(()) };
+            let ask = async |group, op| self.call(group, StoreOp::Shard { version, op }, until).await;
+            let content = match ask(from, ShardOp::Freeze { span: span.clone(), version }).await? {
+                Ret::Content(content) => content,
+                // Another mover has already finished this move.
+                Ret::NotHere => return Ok(()),
+                other => unreachable!("unexpected answer to Freeze: {other}"),
+            };
+            match ask(group, ShardOp::Install { span: span.clone(), version, content }).await? {
+                Ret::Done => {}
+                other => unreachable!("unexpected answer to Install: {other}"),
+            }
+            let moved = SchedulerOp::Moved { start: span.start.clone(), version };
+            self.call(SCHEDULER, StoreOp::Scheduler(moved), until).await?;
+            ask(from, ShardOp::Release { span, version }).await?;
+            self.env.observe(Event::RegionMoved);
+            Ok(())
+        })
     }
 
     /// Runs one round of garbage collection in the groups of the region map, and in `extra_groups`. Each group drops a
@@ -45,39 +47,45 @@ impl Database {
     ///
     /// Every transaction that began below the safepoint must have ended. To get one, take a [`Database::timestamp`],
     /// and wait for the longest timeout of any transaction.
-    pub async fn collect_garbage(
-        &self,
+    pub fn collect_garbage<'a>(
+        &'a self,
         safepoint: Timestamp,
-        extra_groups: &[GroupId],
+        extra_groups: &'a [GroupId],
         until: Time,
-    ) -> Result<(), RequestTimeout> {
-        // Resolve all locks before collecting garbage. Resolving a lock needs the commit record of its transaction's
-        // primary key, and garbage collection may delete that record.
-        if !bugs::skips_lock_resolution(self.options.bugs) {
-            self.resolve_all(until).await?;
-        }
-        let mut groups: BTreeSet<GroupId> = self.regions().iter().map(|region| region.group).collect();
-        groups.extend(extra_groups);
-        for group in groups {
-            self.collect_batch(group, safepoint, until).await?;
-        }
-        Ok(())
+    ) -> BoxedFuture<'a, Result<(), RequestTimeout>> {
+        boxed(|| async move {
+            // Resolve all locks before collecting garbage. Resolving a lock needs the commit record of its transaction's
+            // primary key, and garbage collection may delete that record.
+            if !bugs::skips_lock_resolution(self.options.bugs) {
+                self.resolve_all(until).await?;
+            }
+            let mut groups: BTreeSet<GroupId> = self.regions().iter().map(|region| region.group).collect();
+            groups.extend(extra_groups);
+            for group in groups {
+                self.collect_batch(group, safepoint, until).await?;
+            }
+            Ok(())
+        })
     }
 
     /// Completes the passes that [`Database::collect_garbage`] has begun with the same safepoint. Each request may take
     /// `timeout`.
-    pub async fn finish_collection(
+    pub fn finish_collection(
         &self,
         safepoint: Timestamp,
         timeout: Duration,
-    ) -> Result<(), RequestTimeout> {
-        let until = || self.now() + timeout;
-        for group in BTreeSet::from_iter(self.regions().iter().map(|region| region.group)) {
-            while self.ask_group(group, StoreOp::IsCollecting, until()).await? == StoreRet::Collecting(true) {
-                self.collect_batch(group, safepoint, until()).await?;
+    ) -> BoxedFuture<'_, Result<(), RequestTimeout>> {
+        boxed(|| async move {
+            let until = || self.now() + timeout;
+            for group in BTreeSet::from_iter(self.regions().iter().map(|region| region.group)) {
+                while self.ask_group(group, StoreOp::IsCollecting, until()).await?
+                    == StoreRet::Collecting(true)
+                {
+                    self.collect_batch(group, safepoint, until()).await?;
+                }
             }
-        }
-        Ok(())
+            Ok(())
+        })
     }
 
     async fn collect_batch(

@@ -1,6 +1,6 @@
 //! Reads of a span, region by region and page by page, and their validation.
 
-use contract::{Bytes, Order, Time};
+use contract::{BoxedFuture, Bytes, Order, Time, boxed};
 use protocols::percolator::{RangeOp, Region, Ret, RowFilter, ShardOp, Span, StoreOp, StoreRet, Timestamp};
 
 use crate::database::Database;
@@ -53,48 +53,52 @@ pub(crate) fn merged(mut spans: Vec<Span>) -> Vec<Span> {
 
 impl Database {
     /// Examines up to `limit` pairs of the cursor's next region, and keeps those that pass. Returns `None` at the end.
-    pub(crate) async fn next_page(
-        &self,
-        cursor: &mut Cursor,
+    pub(crate) fn next_page<'a>(
+        &'a self,
+        cursor: &'a mut Cursor,
         limit: usize,
-        filter: Option<&RowFilter>,
+        filter: Option<&'a RowFilter>,
         until: Time,
-    ) -> Result<Option<Page>, RequestTimeout> {
-        assert!(limit > 0, "an empty page makes no progress");
-        let limit = u32::try_from(limit).unwrap_or(u32::MAX).min(self.options.scan_page.get());
-        let Cursor { rest: Some(rest), order, at, noted } = cursor else { return Ok(None) };
-        let (order, at, noted) = (*order, *at, *noted);
-        while let Some(Region { span: part, version, group, .. }) = self.first_part(rest, order) {
-            let span = part.clone();
-            let op = match (filter.cloned(), order == Order::Descending) {
-                (None, false) => StoreOp::Shard { version, op: ShardOp::Scan { span, at, limit, noted } },
-                (None, true) => StoreOp::Range { version, op: RangeOp::ScanBack { span, at, limit, noted } },
-                (Some(filter), is_descending) => StoreOp::Range {
-                    version,
-                    op: RangeOp::ScanWhere { span, is_descending, at, limit, noted, filter },
-                },
-            };
-            let (last, pairs) = match self.ask_group(group, op, until).await? {
-                StoreRet::Filtered { pairs, last } => (last, pairs),
-                StoreRet::Percolator(Ret::Pairs(pairs)) => (
-                    pairs.last().filter(|_| pairs.len() >= limit as usize).map(|(key, _)| key.clone()),
-                    pairs,
-                ),
-                StoreRet::Percolator(Ret::Locked(lock)) => {
-                    self.wait_for(lock, until).await?;
-                    continue;
-                }
-                StoreRet::Percolator(Ret::NotHere) => {
-                    self.refresh(until).await?;
-                    continue;
-                }
-                other => unreachable!("unexpected answer to Scan: {other}"),
-            };
-            let read = last.map(|last| through(&part, order, &last)).unwrap_or(part);
-            cursor.rest = rest.without(&read).pop();
-            return Ok(Some((read, pairs)));
-        }
-        Ok(None)
+    ) -> BoxedFuture<'a, Result<Option<Page>, RequestTimeout>> {
+        boxed(|| async move {
+            assert!(limit > 0, "an empty page makes no progress");
+            let limit = u32::try_from(limit).unwrap_or(u32::MAX).min(self.options.scan_page.get());
+            let Cursor { rest: Some(rest), order, at, noted } = cursor else { return Ok(None) };
+            let (order, at, noted) = (*order, *at, *noted);
+            while let Some(Region { span: part, version, group, .. }) = self.first_part(rest, order) {
+                let span = part.clone();
+                let op = match (filter.cloned(), order == Order::Descending) {
+                    (None, false) => StoreOp::Shard { version, op: ShardOp::Scan { span, at, limit, noted } },
+                    (None, true) => {
+                        StoreOp::Range { version, op: RangeOp::ScanBack { span, at, limit, noted } }
+                    }
+                    (Some(filter), is_descending) => StoreOp::Range {
+                        version,
+                        op: RangeOp::ScanWhere { span, is_descending, at, limit, noted, filter },
+                    },
+                };
+                let (last, pairs) = match self.ask_group(group, op, until).await? {
+                    StoreRet::Filtered { pairs, last } => (last, pairs),
+                    StoreRet::Percolator(Ret::Pairs(pairs)) => (
+                        pairs.last().filter(|_| pairs.len() >= limit as usize).map(|(key, _)| key.clone()),
+                        pairs,
+                    ),
+                    StoreRet::Percolator(Ret::Locked(lock)) => {
+                        self.wait_for(lock, until).await?;
+                        continue;
+                    }
+                    StoreRet::Percolator(Ret::NotHere) => {
+                        self.refresh(until).await?;
+                        continue;
+                    }
+                    other => unreachable!("unexpected answer to Scan: {other}"),
+                };
+                let read = last.map(|last| through(&part, order, &last)).unwrap_or(part);
+                cursor.rest = rest.without(&read).pop();
+                return Ok(Some((read, pairs)));
+            }
+            Ok(None)
+        })
     }
 
     /// Checks that no other transaction changes a span after `snapshot` and up to `commit`.

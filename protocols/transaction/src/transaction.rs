@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::ops::Bound;
 
-use contract::{Bytes, Order, Time};
+use contract::{BoxedFuture, Bytes, Order, Time, boxed};
 use protocols::percolator::{Ret, RowFilter, ShardOp, Span, Timestamp};
 
 use crate::database::Database;
@@ -54,33 +54,39 @@ impl Database {
 
     /// Begins a transaction. With [`CommitMode::Pessimistic`] it first locks these keys, so that writing them cannot
     /// conflict. Other modes ignore the keys.
-    pub async fn begin_locking(&self, keys: &[Bytes], until: Time) -> Result<Transaction, Error> {
-        keys.iter().try_for_each(check_key)?;
-        let start = self.timestamp(until).await?;
-        let mut transaction = Transaction {
-            database: self.clone(),
-            start,
-            snapshot: start,
-            until,
-            reads: BTreeMap::new(),
-            read_ahead: ReadAhead::default(),
-            repeated_pages: RepeatedPages::default(),
-            spans: Vec::new(),
-            writes: BTreeMap::new(),
-            write_bytes: 0,
-            acquired: Vec::new(),
-            leaves_after: None,
-        };
-        if self.options.mode == CommitMode::Pessimistic && !keys.is_empty() {
-            transaction.acquired = keys.to_vec();
-            transaction.acquired.sort_unstable();
-            transaction.acquired.dedup();
-            if let Err(failed) = transaction.acquire().await {
-                transaction.rollback();
-                return Err(failed);
+    pub fn begin_locking<'a>(
+        &'a self,
+        keys: &'a [Bytes],
+        until: Time,
+    ) -> BoxedFuture<'a, Result<Transaction, Error>> {
+        boxed(|| async move {
+            keys.iter().try_for_each(check_key)?;
+            let start = self.timestamp(until).await?;
+            let mut transaction = Transaction {
+                database: self.clone(),
+                start,
+                snapshot: start,
+                until,
+                reads: BTreeMap::new(),
+                read_ahead: ReadAhead::default(),
+                repeated_pages: RepeatedPages::default(),
+                spans: Vec::new(),
+                writes: BTreeMap::new(),
+                write_bytes: 0,
+                acquired: Vec::new(),
+                leaves_after: None,
+            };
+            if self.options.mode == CommitMode::Pessimistic && !keys.is_empty() {
+                transaction.acquired = keys.to_vec();
+                transaction.acquired.sort_unstable();
+                transaction.acquired.dedup();
+                if let Err(failed) = transaction.acquire().await {
+                    transaction.rollback();
+                    return Err(failed);
+                }
             }
-        }
-        Ok(transaction)
+            Ok(transaction)
+        })
     }
 }
 
@@ -145,74 +151,84 @@ impl Transaction {
     /// The first `limit` pairs of a span in an order, with the transaction's own writes applied.
     ///
     /// A scan that reaches its limit has read nothing beyond its last key, so later keys cause no conflict.
-    pub async fn scan(
-        &mut self,
-        span: &Span,
+    pub fn scan<'a>(
+        &'a mut self,
+        span: &'a Span,
         order: Order,
         limit: usize,
-    ) -> Result<Vec<(Bytes, Bytes)>, Error> {
-        let Some(span) = span.intersection(&Span::all()).filter(|_| limit > 0) else { return Ok(Vec::new()) };
-        let noted = self.database.options.mode.shards_choose();
-        let mut cursor = Cursor { rest: Some(span.clone()), order, at: self.snapshot, noted };
-        let mut pairs = Vec::new();
-        while let Some(rest) = cursor.rest.as_ref().filter(|_| pairs.len() < limit) {
-            // Own deletions hide stored pairs. Ask for as many more, or each hidden pair could cost a request.
-            let wanted = (limit - pairs.len()).saturating_add(self.deletions_ahead(rest, order));
-            let Some((read, stored)) = self.database.next_page(&mut cursor, wanted, None, self.until).await?
-            else {
-                break;
+    ) -> BoxedFuture<'a, Result<Vec<(Bytes, Bytes)>, Error>> {
+        boxed(|| async move {
+            let Some(span) = span.intersection(&Span::all()).filter(|_| limit > 0) else {
+                return Ok(Vec::new());
             };
-            let own = self.writes.range::<Bytes, _>(bounds(&read)).map(|(key, value)| (key, value.as_ref()));
-            overlay(stored, own, order, limit, &mut pairs);
-        }
-        if bugs::locks_only_returned_keys(self.database.options.bugs) {
-            self.reads.extend(pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
-        } else if self.database.locks_reads() {
-            let last = pairs.last().filter(|_| pairs.len() == limit);
-            self.spans.push(last.map_or_else(|| span.clone(), |(last, _)| through(&span, order, last)));
-        }
-        Ok(pairs)
+            let noted = self.database.options.mode.shards_choose();
+            let mut cursor = Cursor { rest: Some(span.clone()), order, at: self.snapshot, noted };
+            let mut pairs = Vec::new();
+            while let Some(rest) = cursor.rest.as_ref().filter(|_| pairs.len() < limit) {
+                // Own deletions hide stored pairs. Ask for as many more, or each hidden pair could cost a request.
+                let wanted = (limit - pairs.len()).saturating_add(self.deletions_ahead(rest, order));
+                let Some((read, stored)) =
+                    self.database.next_page(&mut cursor, wanted, None, self.until).await?
+                else {
+                    break;
+                };
+                let own =
+                    self.writes.range::<Bytes, _>(bounds(&read)).map(|(key, value)| (key, value.as_ref()));
+                overlay(stored, own, order, limit, &mut pairs);
+            }
+            if bugs::locks_only_returned_keys(self.database.options.bugs) {
+                self.reads.extend(pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
+            } else if self.database.locks_reads() {
+                let last = pairs.last().filter(|_| pairs.len() == limit);
+                self.spans.push(last.map_or_else(|| span.clone(), |(last, _)| through(&span, order, last)));
+            }
+            Ok(pairs)
+        })
     }
 
     /// Examines one page of a span: up to `limit` stored pairs of one region, and about as many own writes.
     /// The region applies the filter, so only the pairs that pass are sent. A page that is read often is kept.
     ///
     /// The transaction has read all examined keys. So a row that comes to pass the filter is a conflict too.
-    pub async fn scan_where(
-        &mut self,
-        span: &Span,
+    pub fn scan_where<'a>(
+        &'a mut self,
+        span: &'a Span,
         order: Order,
         limit: NonZeroUsize,
-        filter: &RowFilter,
-    ) -> Result<FilteredPage, Error> {
-        let (is_descending, planted) = (order == Order::Descending, self.database.options.bugs);
-        let request =
-            PageRequest { span: span.clone(), is_descending, limit: limit.get(), filter: filter.clone() };
-        let page = self.repeated_pages.read(&self.database, request, self.snapshot, self.until).await?;
-        let Some((mut read, mut stored)) = page else { return Ok(FilteredPage::default()) };
-        // Many own writes end the page too. Otherwise each short scan would copy them all.
-        let mut written = self.writes.range::<Bytes, _>(bounds(&read));
-        if let Some((last, _)) =
-            if order == Order::Ascending { written.nth(limit.get()) } else { written.nth_back(limit.get()) }
-        {
-            read = through(&read, order, last);
-            stored.retain(|(key, _)| read.contains(key));
-        }
-        let rest = span.without(&read).pop();
-        // The region has not seen the own writes. One that fails the filter still hides the stored pair.
-        let passes = |row: &&Bytes| filter.passes(row) || bugs::skips_filter_of_own_writes(planted);
-        let own = self
-            .writes
-            .range::<Bytes, _>(bounds(&read))
-            .map(|(key, value)| (key, value.as_ref().filter(passes)));
-        let mut pairs = Vec::new();
-        overlay(stored, own, order, usize::MAX, &mut pairs);
-        if bugs::locks_only_passing_keys(planted) {
-            self.reads.extend(pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
-        } else if self.database.locks_reads() {
-            self.watch(read);
-        }
-        Ok(FilteredPage { pairs, rest })
+        filter: &'a RowFilter,
+    ) -> BoxedFuture<'a, Result<FilteredPage, Error>> {
+        boxed(|| async move {
+            let (is_descending, planted) = (order == Order::Descending, self.database.options.bugs);
+            let request =
+                PageRequest { span: span.clone(), is_descending, limit: limit.get(), filter: filter.clone() };
+            let page = self.repeated_pages.read(&self.database, request, self.snapshot, self.until).await?;
+            let Some((mut read, mut stored)) = page else { return Ok(FilteredPage::default()) };
+            // Many own writes end the page too. Otherwise each short scan would copy them all.
+            let mut written = self.writes.range::<Bytes, _>(bounds(&read));
+            if let Some((last, _)) = if order == Order::Ascending {
+                written.nth(limit.get())
+            } else {
+                written.nth_back(limit.get())
+            } {
+                read = through(&read, order, last);
+                stored.retain(|(key, _)| read.contains(key));
+            }
+            let rest = span.without(&read).pop();
+            // The region has not seen the own writes. One that fails the filter still hides the stored pair.
+            let passes = |row: &&Bytes| filter.passes(row) || bugs::skips_filter_of_own_writes(planted);
+            let own = self
+                .writes
+                .range::<Bytes, _>(bounds(&read))
+                .map(|(key, value)| (key, value.as_ref().filter(passes)));
+            let mut pairs = Vec::new();
+            overlay(stored, own, order, usize::MAX, &mut pairs);
+            if bugs::locks_only_passing_keys(planted) {
+                self.reads.extend(pairs.iter().map(|(key, value)| (key.clone(), Some(value.clone()))));
+            } else if self.database.locks_reads() {
+                self.watch(read);
+            }
+            Ok(FilteredPage { pairs, rest })
+        })
     }
 
     fn deletions_ahead(&self, span: &Span, order: Order) -> usize {

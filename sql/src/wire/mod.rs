@@ -10,6 +10,7 @@ mod input;
 mod output;
 mod values;
 
+use contract::{BoxedFuture, boxed};
 use pgwire::messages::copy::CopyInResponse;
 use pgwire::messages::response::{GssEncResponse, SslResponse};
 use pgwire::messages::startup::{Authentication, NegotiateProtocolVersion, ParameterStatus, Startup};
@@ -98,14 +99,16 @@ impl Connection {
     }
 
     /// Handles received messages, until the answers are large or it needs more. Returns the bytes to send.
-    pub async fn advance(&mut self) -> (Vec<u8>, Next) {
-        let next = loop {
-            match self.handle_next().await {
-                Next::Advance if !self.output.is_large() => {}
-                next => break next,
-            }
-        };
-        (self.output.take(), next)
+    pub fn advance(&mut self) -> BoxedFuture<'_, (Vec<u8>, Next)> {
+        boxed(|| async move {
+            let next = loop {
+                match self.handle_next().await {
+                    Next::Advance if !self.output.is_large() => {}
+                    next => break next,
+                }
+            };
+            (self.output.take(), next)
+        })
     }
 
     async fn handle_next(&mut self) -> Next {

@@ -29,6 +29,7 @@ use std::ops::Range;
 use std::rc::Rc;
 
 use super::cell::{Cell, max_local};
+use crate::key::compare;
 use contract::{Bug, Bugs, Family};
 
 /// Bytes of a page before its body.
@@ -291,7 +292,7 @@ impl Page {
     pub(super) fn compare(&self, i: usize, key: &[u8]) -> Option<Ordering> {
         let (key_len, local) = self.key_part(i);
         if local.len() == key_len {
-            return Some(local.cmp(key));
+            return Some(compare(local, key));
         }
         if !key.starts_with(local) {
             return Some(local.cmp(key));

@@ -12,8 +12,10 @@ use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::rc::Rc;
 
+use contract::Order;
+
 use super::ranges::RangeSet;
-use crate::batch::{KeyChange, Mutation, Mutations};
+use crate::batch::{Mutation, Mutations};
 use crate::ordered::OrderedMap;
 
 #[derive(Debug)]
@@ -175,26 +177,28 @@ impl MemtableView {
         self.ranges.covering(key).map(|_| None)
     }
 
-    /// Up to `limit` pairs from `from` on.
-    pub(super) fn after(&self, from: Bound<&[u8]>, limit: usize) -> Vec<KeyChange> {
-        let entries = self.table.entries.borrow();
-        self.visible(entries.range(from, Bound::Unbounded), limit)
-    }
-
-    /// Up to `limit` pairs before `to`, the last one first.
-    pub(super) fn before(&self, to: &[u8], limit: usize) -> Vec<KeyChange> {
-        let entries = self.table.entries.borrow();
-        self.visible(entries.range(Bound::Unbounded, Bound::Excluded(to)).rev(), limit)
-    }
-
-    fn visible<'a>(
+    /// Visits up to `limit` pairs from a bound on or, descending, before it.
+    pub(super) fn visit(
         &self,
-        entries: impl Iterator<Item = (&'a [u8], &'a VersionChain)>,
+        bound: Bound<&[u8]>,
+        order: Order,
         limit: usize,
-    ) -> Vec<KeyChange> {
-        assert!(limit > 0, "the chunk limit must be positive");
-        let visible = entries.filter_map(|(key, versions)| Some((key, versions.at(self.seq)?)));
-        visible.take(limit).map(|(key, version)| (key.to_vec(), version.value.clone())).collect()
+        mut visit: impl FnMut(&[u8], Option<&[u8]>),
+    ) {
+        let entries = self.table.entries.borrow();
+        let mut range = match (order, bound) {
+            (Order::Ascending, _) => entries.range(bound, Bound::Unbounded),
+            (Order::Descending, Bound::Included(to) | Bound::Excluded(to)) => {
+                entries.range(Bound::Unbounded, Bound::Excluded(to))
+            }
+            (Order::Descending, Bound::Unbounded) => {
+                unreachable!("a descending read always has an upper bound")
+            }
+        };
+        let in_order =
+            std::iter::from_fn(|| if order == Order::Ascending { range.next() } else { range.next_back() });
+        let visible = in_order.filter_map(|(key, versions)| Some((key, versions.at(self.seq)?)));
+        visible.take(limit).for_each(|(key, version)| visit(key, version.value.as_deref()));
     }
 
     pub(super) fn ranges(&self) -> &RangeSet {

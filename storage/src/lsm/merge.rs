@@ -7,6 +7,7 @@ use contract::{EngineError, Fs, Order};
 
 use super::ranges::RangeSet;
 use super::source::MergeSource;
+use crate::key::compare;
 
 /// A merging cursor over the sources, tombstones included.
 pub(super) struct MergeCursor<F: Fs> {
@@ -33,7 +34,8 @@ impl<F: Fs> MergeCursor<F> {
             source.seek(bound).await?;
         }
         let with_ranges = (0..sources.len()).filter(|source| sources[*source].has_ranges()).collect();
-        let mut merge = Self { sources, with_ranges, order, queue: Vec::new(), is_lead_alone: false };
+        let queue = Vec::with_capacity(sources.len());
+        let mut merge = Self { sources, with_ranges, order, queue, is_lead_alone: false };
         merge.rebuild_queue();
         merge.skip_hidden().await?;
         Ok(merge)
@@ -54,7 +56,7 @@ impl<F: Fs> MergeCursor<F> {
 
     /// Inserts a source into `queue`, unless it is exhausted.
     fn enqueue(&mut self, source: usize) {
-        let Some((key, _)) = self.sources[source].current() else { return };
+        let Some(key) = self.sources[source].key() else { return };
         let comes_before =
             |other: &usize| self.compare(self.key_of(*other), key).then(other.cmp(&source)).is_lt();
         let index = self.queue.partition_point(comes_before);
@@ -63,8 +65,8 @@ impl<F: Fs> MergeCursor<F> {
 
     fn compare(&self, one: &[u8], other: &[u8]) -> Ordering {
         match self.order {
-            Order::Ascending => one.cmp(other),
-            Order::Descending => other.cmp(one),
+            Order::Ascending => compare(one, other),
+            Order::Descending => compare(other, one),
         }
     }
 
@@ -72,7 +74,7 @@ impl<F: Fs> MergeCursor<F> {
     async fn skip_hidden(&mut self) -> Result<(), EngineError> {
         while let Some((newer, bound)) = self.hidden() {
             for source in &mut self.sources[newer + 1..] {
-                let Some((key, _)) = source.current() else { continue };
+                let Some(key) = source.key() else { continue };
                 let hidden = match self.order {
                     Order::Ascending => key < bound.as_slice(),
                     Order::Descending => key >= bound.as_slice(),
@@ -89,7 +91,7 @@ impl<F: Fs> MergeCursor<F> {
     /// The source and far bound of the range tombstone that hides the next entry, if any.
     fn hidden(&self) -> Option<(usize, Vec<u8>)> {
         let lead = *self.queue.first()?;
-        let (key, _) = self.sources[lead].current().expect("a queued source must have a current entry");
+        let key = self.key_of(lead);
         let newer = self.with_ranges.iter().copied().take_while(|source| *source < lead);
         let covering = newer.filter_map(|source| Some((source, self.sources[source].covering(key)?)));
         let bound = |(from, to): (&[u8], &[u8])| match self.order {
@@ -114,12 +116,16 @@ impl<F: Fs> MergeCursor<F> {
             }
             assert!(lead < older, "for equal keys, the newest source must come first");
             self.queue.remove(1);
-            self.sources[older].advance().await?;
+            if !self.sources[older].advance()? {
+                self.sources[older].next_block().await?;
+            }
             self.enqueue(older);
         }
-        self.sources[lead].advance().await?;
+        if !self.sources[lead].advance()? {
+            self.sources[lead].next_block().await?;
+        }
         // The same source usually comes first again. One comparison shows that, and that no other has its key.
-        self.is_lead_alone = self.sources[lead].current().is_some_and(|(key, _)| {
+        self.is_lead_alone = self.sources[lead].key().is_some_and(|key| {
             self.queue.get(1).is_none_or(|second| self.compare(key, self.key_of(*second)).is_lt())
         });
         if !self.is_lead_alone {
@@ -130,6 +136,6 @@ impl<F: Fs> MergeCursor<F> {
     }
 
     fn key_of(&self, source: usize) -> &[u8] {
-        self.sources[source].current().expect("a queued source must have a current entry").0
+        self.sources[source].key().expect("a queued source must have a current entry")
     }
 }

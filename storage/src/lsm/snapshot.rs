@@ -11,6 +11,7 @@ use super::merge::MergeCursor;
 use super::source::{BlockReadMode, MergeSource};
 use super::version::TableSet;
 use crate::batch;
+use crate::key::compare;
 
 /// The content of an [`super::Lsm`] at one moment.
 pub struct LsmSnapshot<F: Fs> {
@@ -43,12 +44,11 @@ impl<F: Fs> LsmSnapshot<F> {
     }
 
     fn sources(&self, order: Order) -> Vec<MergeSource<F>> {
-        let memory = self.memory.iter();
-        let mut sources: Vec<_> = memory.map(|view| MergeSource::memory(Rc::clone(view), order)).collect();
+        let memory = self.memory.iter().map(|view| MergeSource::memory(Rc::clone(view), order));
         let cached = || BlockReadMode::Cached(Rc::clone(&self.cache));
-        let runs = self.version.runs().iter();
-        sources.extend(runs.map(|run| MergeSource::tables(Rc::clone(run), cached(), order)));
-        sources
+        let tables =
+            self.version.runs().iter().map(|run| MergeSource::tables(Rc::clone(run), cached(), order));
+        memory.chain(tables).collect()
     }
 }
 
@@ -76,7 +76,7 @@ impl<F: Fs> ReadStore for LsmSnapshot<F> {
         let mut merge = MergeCursor::new(self.sources(range.order), bound, range.order).await?;
         while let Some((key, value)) = merge.current() {
             let inside = match range.order {
-                Order::Ascending => key < to.as_slice(),
+                Order::Ascending => compare(key, &to).is_lt(),
                 Order::Descending => key >= from.as_slice(),
             };
             if !inside {

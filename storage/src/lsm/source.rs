@@ -3,7 +3,7 @@
 //! An ascending seek finds the first key at or after a bound. A descending seek finds the last key before it.
 
 use std::collections::VecDeque;
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 use std::rc::Rc;
 
 use contract::{EngineError, Fs, Order};
@@ -13,12 +13,13 @@ use super::memtable::MemtableView;
 use super::ranges::RangeSet;
 use super::table::{Block, BlockCursor, ReverseCursor};
 use super::version::SortedRun;
-use crate::batch::KeyChange;
 
 /// Pairs taken out of a memtable at once: at first, and at most. Each chunk is twice the one before, so that a
 /// short scan copies few that it does not return.
 const FIRST_CHUNK: usize = 2;
 const LARGEST_CHUNK: usize = 256;
+/// Room for the first chunks of small pairs.
+const CHUNK_BYTES: usize = 512;
 /// A scan reads this many blocks singly from each source before it starts to read ahead.
 const SINGLE_BLOCKS: usize = 8;
 /// Bytes that such a scan reads with one request.
@@ -42,7 +43,10 @@ pub(super) enum MergeSource<F: Fs> {
 pub(super) struct MemtableSource {
     view: Rc<MemtableView>,
     order: Order,
-    chunk: VecDeque<KeyChange>,
+    /// Copies of the next keys and values, back to back. The memtable may change while the merge waits for a table.
+    bytes: Vec<u8>,
+    /// The places of those keys and values in `bytes`.
+    chunk: VecDeque<(Range<usize>, Option<Range<usize>>)>,
     /// How many pairs the next chunk has.
     next_chunk: usize,
 }
@@ -55,22 +59,29 @@ impl MemtableSource {
 
     /// Takes a chunk from a bound on or, descending, before it.
     fn take(&mut self, bound: Bound<&[u8]>) {
-        let pairs = match self.order {
-            Order::Ascending => self.view.after(bound, self.next_chunk),
-            Order::Descending => {
-                let (Bound::Included(to) | Bound::Excluded(to)) = bound else {
-                    unreachable!("a descending read always has an upper bound")
-                };
-                self.view.before(to, self.next_chunk)
-            }
+        let Self { view, order, bytes, chunk, next_chunk } = self;
+        bytes.clear();
+        chunk.clear();
+        let mut copy = |part: &[u8]| {
+            bytes.extend_from_slice(part);
+            bytes.len() - part.len()..bytes.len()
         };
-        self.chunk = pairs.into();
-        self.next_chunk = LARGEST_CHUNK.min(self.next_chunk * 2);
+        view.visit(bound, *order, *next_chunk, |key, value| {
+            chunk.push_back((copy(key), value.map(&mut copy)))
+        });
+        *next_chunk = LARGEST_CHUNK.min(*next_chunk * 2);
+    }
+
+    #[inline]
+    fn current(&self) -> Option<(&[u8], Option<&[u8]>)> {
+        let (key, value) = self.chunk.front()?.clone();
+        Some((&self.bytes[key], value.map(|value| &self.bytes[value])))
     }
 
     fn advance(&mut self) {
         let Some((last, _)) = self.chunk.pop_front() else { return };
         if self.chunk.is_empty() {
+            let last = self.bytes[last].to_vec();
             self.take(Bound::Excluded(&last));
         }
     }
@@ -85,6 +96,7 @@ enum ForwardOrBackwardCursor {
 type DecodeError = &'static str;
 
 impl ForwardOrBackwardCursor {
+    #[inline]
     fn at_end(&self) -> bool {
         match self {
             Self::Forward(cursor) => cursor.at_end(),
@@ -92,6 +104,15 @@ impl ForwardOrBackwardCursor {
         }
     }
 
+    #[inline]
+    fn key(&self) -> &[u8] {
+        match self {
+            Self::Forward(cursor) => cursor.key(),
+            Self::Backward(cursor) => cursor.key(),
+        }
+    }
+
+    #[inline]
     fn entry<'a>(&'a self, block: &'a Block) -> (&'a [u8], Option<&'a [u8]>) {
         match self {
             Self::Forward(cursor) => (cursor.key(), cursor.value(block)),
@@ -114,6 +135,7 @@ impl ForwardOrBackwardCursor {
         }
     }
 
+    #[inline]
     fn advance(&mut self, block: &Block) -> Result<(), DecodeError> {
         match self {
             Self::Forward(cursor) => cursor.advance(block),
@@ -220,11 +242,12 @@ impl<F: Fs> TableSource<F> {
         self.skip_ends().await
     }
 
-    async fn advance(&mut self) -> Result<(), EngineError> {
+    #[inline]
+    fn advance(&mut self) -> Result<bool, EngineError> {
         assert!(!self.cursor.at_end(), "advance called on an exhausted source");
         let advanced = self.cursor.advance(&self.fetched[0]);
         advanced.map_err(|what| self.malformed(what))?;
-        self.skip_ends().await
+        Ok(!self.cursor.at_end())
     }
 
     /// The next table and block in scan order.
@@ -269,7 +292,8 @@ impl<F: Fs> TableSource<F> {
 
 impl<F: Fs> MergeSource<F> {
     pub(super) fn memory(view: Rc<MemtableView>, order: Order) -> Self {
-        Self::Memory(MemtableSource { view, order, chunk: VecDeque::new(), next_chunk: FIRST_CHUNK })
+        let bytes = Vec::with_capacity(CHUNK_BYTES);
+        Self::Memory(MemtableSource { view, order, bytes, chunk: VecDeque::new(), next_chunk: FIRST_CHUNK })
     }
 
     pub(super) fn tables(run: Rc<SortedRun<F>>, blocks: BlockReadMode, order: Order) -> Self {
@@ -288,12 +312,20 @@ impl<F: Fs> MergeSource<F> {
     }
 
     /// The current entry. A value of `None` is a tombstone.
+    #[inline]
     pub(super) fn current(&self) -> Option<(&[u8], Option<&[u8]>)> {
         match self {
-            Self::Memory(memory) => {
-                memory.chunk.front().map(|(key, value)| (key.as_slice(), value.as_deref()))
-            }
+            Self::Memory(memory) => memory.current(),
             Self::Tables(tables) => tables.fetched.front().map(|block| tables.cursor.entry(block)),
+        }
+    }
+
+    /// The current entry's key.
+    #[inline(always)]
+    pub(super) fn key(&self) -> Option<&[u8]> {
+        match self {
+            Self::Memory(memory) => memory.chunk.front().map(|(key, _)| &memory.bytes[key.clone()]),
+            Self::Tables(tables) => (!tables.fetched.is_empty()).then(|| tables.cursor.key()),
         }
     }
 
@@ -307,14 +339,23 @@ impl<F: Fs> MergeSource<F> {
         }
     }
 
-    pub(super) async fn advance(&mut self) -> Result<(), EngineError> {
+    /// Goes to the next entry, unless its block has ended. [`MergeSource::next_block`] must follow a `false`.
+    ///
+    /// Most steps read no file, and a future for each would cost as much as the step.
+    #[inline]
+    pub(super) fn advance(&mut self) -> Result<bool, EngineError> {
         match self {
             Self::Memory(memory) => {
                 memory.advance();
-                Ok(())
+                Ok(true)
             }
-            Self::Tables(tables) => tables.advance().await,
+            Self::Tables(tables) => tables.advance(),
         }
+    }
+
+    pub(super) async fn next_block(&mut self) -> Result<(), EngineError> {
+        let Self::Tables(tables) = self else { unreachable!("a memtable has no blocks") };
+        tables.skip_ends().await
     }
 
     /// Whether it has any range tombstone.

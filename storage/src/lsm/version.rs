@@ -62,10 +62,12 @@ impl<F: Fs> TableSet<F> {
     }
 
     pub(super) fn with(&self, change: &TableSetChange<F>) -> Self {
-        let mut levels = self.levels.clone();
-        let before: usize = levels.iter().map(Vec::len).sum();
-        for level in &mut levels {
-            level.retain(|table| !change.removed.contains(&table.meta.number));
+        let (mut levels, mut before) = (Self::empty().levels, 0);
+        for (level, table) in self.tables() {
+            before += 1;
+            if !change.removed.contains(&table.meta.number) {
+                levels[level].push(Rc::clone(table));
+            }
         }
         let after: usize = levels.iter().map(Vec::len).sum();
         assert_eq!(before - after, change.removed.len(), "every removed table must exist");

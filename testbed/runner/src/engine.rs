@@ -20,7 +20,7 @@ pub const ENGINES: &[Named] = &{
 pub type ServerFs = node::ListedFs<SimFs>;
 
 /// Any of the engines, on a simulated disk.
-pub(crate) type AnyEngine = storage::any::AnyEngine<ServerFs>;
+pub type ServerEngine = storage::BoxedEngine<ServerFs>;
 
 /// Returns the engine options of a run.
 ///

@@ -3,7 +3,6 @@
 //! Reading order: [`cluster`], `service.rs`, `transport.rs` and [`client`], then `transaction/` and `sql/`. The nemesis, the monitors
 //! and the report are in the crate `seedbed-run`, whose modules are exported here too.
 
-mod boxed_engine;
 pub mod client;
 mod client_env;
 mod clients;
@@ -25,5 +24,4 @@ pub use ::run::{
     cost, coverage, limit, measure, monitor, nemesis, observe, panics, plan, programs, report, saved, watch,
     workload,
 };
-pub use boxed_engine::{BoxedEngine, BoxedSnapshot};
 pub use compat::{replica, run};

@@ -174,14 +174,11 @@ macro_rules! services {
 }
 
 /// Reads the client and the sequence number from a command of a key-value service.
-pub(crate) fn sender_decoder(service: ServiceKind) -> fn(&[u8]) -> (ClientId, u64) {
-    fn sender<Op>(request: Request<Op>) -> (ClientId, u64) {
-        (request.client, request.seq)
-    }
-    match service {
-        ServiceKind::Multi => |command| sender(MultiService::decode(command)),
-        _ => |command| sender(KvService::decode(command)),
-    }
+pub(crate) fn sender_of(command: &[u8]) -> (ClientId, u64) {
+    // The operation comes last, so it need not be decoded.
+    let Request { client, seq, op: () } =
+        postcard::from_bytes(command).expect("a command begins with its sender");
+    (client, seq)
 }
 
 /// The layout at the start of a run, if its replicas are placed.

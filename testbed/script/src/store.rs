@@ -8,8 +8,7 @@ use std::rc::Rc;
 use contract::figure::{Cell, Figure, Row};
 use contract::kv::{Op, Ret};
 use contract::{Batch, Bugs, Bytes, ClientId, Durability, Engine, NodeId, Range, ReadStore};
-use runner::BoxedEngine;
-use runner::engine::ServerFs;
+use runner::engine::{ServerEngine, ServerFs};
 use storage::any::{AnyOptions, NAMES, Tuning};
 use storage::{Journal, JournalOptions};
 use timeline::Stage;
@@ -32,7 +31,7 @@ type PendingWrite = Pin<Box<dyn Future<Output = CommandResult>>>;
 enum OpenStore {
     /// A map in memory, whose changes are the journal's records.
     Journal(Journal<ServerFs>, Rc<RefCell<BTreeMap<Bytes, Option<Bytes>>>>),
-    Engine(BoxedEngine),
+    Engine(ServerEngine),
 }
 
 pub(crate) struct Store {
@@ -117,7 +116,7 @@ impl Store {
         let disk = &self.disk;
         self.open = Some(match &self.engine {
             Some(options) => {
-                OpenStore::Engine(disk.finish(BoxedEngine::open(&disk.fs(), FOLDER, options))?)
+                OpenStore::Engine(disk.finish(ServerEngine::open(&disk.fs(), FOLDER, options))?)
             }
             None => {
                 let (journal, changes) = open_journal(disk, self.bugs)?;

@@ -61,7 +61,7 @@ pub(super) fn pick(levels: &[Vec<&TableMeta>], options: &LsmOptions) -> Option<C
     let targets = LevelSizeLimits::new(levels, options);
     let urgency = |level: &usize| targets.urgency(*level, levels, options);
     // If two levels are equally urgent, pick the one closer to level 0.
-    let level = (0..levels.len() - 1).rev().max_by_key(urgency)?;
+    let level = (0..targets.deepest).rev().max_by_key(urgency)?;
     if urgency(&level) < 1000 {
         return None;
     }

@@ -22,6 +22,7 @@ use std::cmp::Ordering;
 use std::ops::Range;
 
 use crate::encoding::{Decoder, put_varint};
+use crate::key::compare;
 use crate::lsm::Compression;
 
 /// Entries between two restart points.
@@ -168,6 +169,7 @@ impl Block {
         self.bytes.len()
     }
 
+    #[inline]
     pub(in crate::lsm) fn slice(&self, range: &Range<usize>) -> &[u8] {
         &self.bytes[range.clone()]
     }
@@ -194,7 +196,7 @@ impl Block {
         let (mut low, mut high) = (0, self.restarts());
         while high - low > 1 {
             let middle = low.midpoint(high);
-            match self.restart_key(middle).ok_or(MALFORMED)?.cmp(key) {
+            match compare(self.restart_key(middle).ok_or(MALFORMED)?, key) {
                 Ordering::Greater => high = middle,
                 _ => low = middle,
             }
@@ -225,7 +227,7 @@ impl Block {
             }
             let rest = &key[common..];
             let more = suffix.iter().zip(rest).take_while(|(a, b)| a == b).count();
-            match suffix[more..].cmp(&rest[more..]) {
+            match suffix.get(more).cmp(&rest.get(more)) {
                 Ordering::Less => common += more,
                 Ordering::Equal => return Ok(Some(value)),
                 Ordering::Greater => return Ok(None),
@@ -255,14 +257,17 @@ pub(in crate::lsm) struct BlockCursor {
 const MALFORMED: &str = "block entry is malformed";
 
 impl BlockCursor {
+    #[inline]
     pub(in crate::lsm) fn at_end(&self) -> bool {
         self.ended
     }
 
+    #[inline]
     pub(in crate::lsm) fn key(&self) -> &[u8] {
         &self.key
     }
 
+    #[inline]
     pub(in crate::lsm) fn value<'b>(&self, block: &'b Block) -> Option<&'b [u8]> {
         self.value.as_ref().map(|range| block.slice(range))
     }
@@ -277,7 +282,7 @@ impl BlockCursor {
     pub(in crate::lsm) fn seek(&mut self, block: &Block, key: &[u8]) -> Result<(), &'static str> {
         self.restart(block.restart(block.interval_of(key)?));
         self.advance(block)?;
-        while !self.ended && self.key.as_slice() < key {
+        while !self.ended && compare(&self.key, key).is_lt() {
             self.advance(block)?;
         }
         assert!(self.ended || self.key.as_slice() >= key, "a seek must not stop before its target key");
@@ -332,6 +337,7 @@ pub(in crate::lsm) struct ReverseCursor {
 }
 
 impl ReverseCursor {
+    #[inline]
     pub(in crate::lsm) fn at_end(&self) -> bool {
         self.entries.is_empty()
     }
@@ -340,10 +346,12 @@ impl ReverseCursor {
         self.entries.last().expect("the reverse cursor is exhausted")
     }
 
+    #[inline]
     pub(in crate::lsm) fn key(&self) -> &[u8] {
         &self.keys[self.entry().0.clone()]
     }
 
+    #[inline]
     pub(in crate::lsm) fn value<'b>(&self, block: &'b Block) -> Option<&'b [u8]> {
         self.entry().1.as_ref().map(|range| block.slice(range))
     }

@@ -38,6 +38,7 @@ use std::rc::Rc;
 use contract::{EngineError, File, Fs, FsError, OpenMode};
 
 use crate::encoding::Decoder;
+use crate::key::compare;
 use crate::lsm::cache::{BlockCache, CachedBlocks};
 use crate::lsm::counters::StatsCounters;
 use crate::lsm::ranges::RangeSet;
@@ -95,7 +96,7 @@ impl BlockIndex {
         let (mut low, mut high) = (0, self.entries.len());
         while low < high {
             let middle = usize::midpoint(low, high);
-            if self.last_key(middle) < key {
+            if compare(self.last_key(middle), key).is_lt() {
                 low = middle + 1;
             } else {
                 high = middle;

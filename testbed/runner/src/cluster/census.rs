@@ -8,10 +8,10 @@ use node::inventory::replica_prefix;
 use run::measure::{Gauges, PlacementCensus};
 use run::nemesis::FaultTarget;
 
-use super::{Engines, ProtocolCluster, Server};
+use super::{ProtocolCluster, Server};
 use crate::service::first_layout;
 
-impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
+impl<R: Replica> ProtocolCluster<R> {
     pub(super) fn gauges(&self) -> Gauges {
         let up = (1..).map(NodeId).zip(&self.servers);
         let up: Vec<_> = up.filter_map(|(node, server)| Some((node, server.as_ref()?))).collect();
@@ -38,8 +38,7 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     fn leadership_surplus(&self, group: GroupId) -> Option<usize> {
         let server =
             |node: &NodeId| self.servers[node.slot()].as_ref().filter(|server| server.failure().is_none());
-        let led =
-            |server: &Server<R, E>| server.views().filter(|(_, view)| view.role == Role::Leader).count();
+        let led = |server: &Server<R>| server.views().filter(|(_, view)| view.role == Role::Leader).count();
         let leader = server(&self.leader_of(group)?)?;
         let members = leader.membership(group)?;
         let server_of_voter =
@@ -49,11 +48,11 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
         )
     }
 
-    pub(super) fn live_servers(&self) -> impl Iterator<Item = (NodeId, &Server<R, E>)> {
+    pub(super) fn live_servers(&self) -> impl Iterator<Item = (NodeId, &Server<R>)> {
         (1..).map(NodeId).zip(&self.servers).filter_map(|(node, server)| Some((node, server.as_ref()?)))
     }
 
-    fn groups(&self) -> impl Iterator<Item = GroupId> + use<R, E> {
+    fn groups(&self) -> impl Iterator<Item = GroupId> + use<R> {
         (0..self.watches.all().len() as u32).map(GroupId)
     }
 
@@ -110,7 +109,7 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     /// One line for each placed group, and for each server that does not run.
     pub(super) fn describe_groups(&self) -> Vec<String> {
         let group = |group| {
-            let replica = |(_, server): (NodeId, &Server<R, E>)| {
+            let replica = |(_, server): (NodeId, &Server<R>)| {
                 let (replica, view) = (server.replica(group)?, server.view(group)?);
                 Some(format!("{replica} is {view}, members {}", server.membership(group)?))
             };

@@ -11,8 +11,8 @@ use run::watch::Watch;
 use sim::World;
 use storage::journal::JournalOptions;
 
-use super::{Engines, Env, PacketOf, Server};
-use crate::engine::{AnyOptions, ServerFs};
+use super::{Env, PacketOf, Server};
+use crate::engine::{AnyOptions, ServerEngine, ServerFs};
 use crate::service::{AnyService, first_layout};
 
 /// The size of one segment of a node's journal, unless the spec sets it.
@@ -80,7 +80,7 @@ struct ServerParts<R: Replica> {
 }
 
 impl<R: Replica> ServerFactory<R> {
-    pub(super) fn start<E: Engines>(&self, node: NodeId) -> Server<R, E> {
+    pub(super) fn start(&self, node: NodeId) -> Server<R> {
         let (spec, env) = (&self.spec, self.world.env(node));
         let fs = match spec.engine.lists_files {
             true => ServerFs::checked_on_lock(self.world.fs(node), spec.bugs),
@@ -113,7 +113,7 @@ impl<R: Replica> ServerParts<R> {
         JournalOptions { segment_bytes, bugs: self.spec.bugs }
     }
 
-    fn setup<E: Engines>(&self, assignment: &Assignment) -> (Setup<R, E, Env<R>>, AnyService) {
+    fn setup(&self, assignment: &Assignment) -> (Setup<R, ServerEngine, Env<R>>, AnyService) {
         let Assignment { group, replica: me, founders, .. } = assignment.clone();
         let watch = self.watches.of(group);
         watch.restarts(self.node);
@@ -134,8 +134,8 @@ impl<R: Replica> ServerParts<R> {
     }
 }
 
-impl<R: Replica, E: Engines> ReplicaFactory<R, AnyService, E, Env<R>> for ServerParts<R> {
-    fn replica(&self, assignment: &Assignment) -> (Setup<R, E, Env<R>>, AnyService) {
+impl<R: Replica> ReplicaFactory<R, AnyService, ServerEngine, Env<R>> for ServerParts<R> {
+    fn replica(&self, assignment: &Assignment) -> (Setup<R, ServerEngine, Env<R>>, AnyService) {
         assert_eq!(server_of(assignment.replica), self.node, "a roster names another server's replica");
         self.watches.of(assignment.group).assigned(assignment);
         self.setup(assignment)

@@ -7,8 +7,8 @@ mod tail;
 use std::rc::Rc;
 
 use contract::{
-    Address, Control, Engine, FailureModel, FsError, GroupId, Membership, NodeId, OpId, Packet,
-    ProtocolOptions, Replica, Role, Seed, Time,
+    Address, Control, FailureModel, FsError, GroupId, Membership, NodeId, OpId, Packet, ProtocolOptions,
+    Replica, Role, Seed, Time,
 };
 use node::{HostError, HostStats};
 use protocols::any::{self, AnyReplica};
@@ -27,10 +27,9 @@ use sim::{Event, Injected, SimEnv, World};
 
 use self::factory::{ServerFactory, Watches};
 use self::tail::QuietTail;
-use crate::boxed_engine::BoxedEngine;
 use crate::client_env::ClientEnv;
 use crate::clients::AnyClient;
-use crate::engine::{self, AnyEngine, AnyOptions, ServerFs};
+use crate::engine::{self, ServerEngine};
 use crate::minority::RequestsToMinority;
 use crate::notes;
 use crate::service::AnyService;
@@ -41,23 +40,19 @@ use crate::transaction::operator::maintenance_tasks;
 /// A packet between a protocol's servers and clients.
 type PacketOf<R> = node::PacketOf<R, AnyService>;
 type Env<R> = SimEnv<PacketOf<R>>;
-type Server<R, E> = node::Server<R, AnyService, E, Env<R>>;
-
-/// The engines on a simulated disk: [`AnyEngine`] for the built-in protocols, and [`BoxedEngine`] for users'.
-trait Engines: Engine<Fs = ServerFs, Options = AnyOptions> {}
-impl<E: Engine<Fs = ServerFs, Options = AnyOptions>> Engines for E {}
+type Server<R> = node::Server<R, AnyService, ServerEngine, Env<R>>;
 
 /// The monitor whose findings are about a message.
 const LAWS: &str = "protocol-laws";
 
 /// The servers and clients of a run.
-struct ProtocolCluster<R: Replica, E: Engines> {
+struct ProtocolCluster<R: Replica> {
     spec: Rc<RunSpec>,
     factory: Rc<ServerFactory<R>>,
     failure_model: FailureModel,
     world: World<PacketOf<R>>,
     watches: Rc<Watches<R>>,
-    servers: Vec<Option<Server<R, E>>>,
+    servers: Vec<Option<Server<R>>>,
     minority: RequestsToMinority,
     tail: QuietTail,
     /// The statistics of hosts that have crashed.
@@ -76,7 +71,7 @@ struct ProtocolCluster<R: Replica, E: Engines> {
     records: SharedRecords,
 }
 
-impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
+impl<R: Replica> ProtocolCluster<R> {
     fn start_server(&mut self, node: NodeId) {
         self.servers[node.slot()] = Some(self.factory.start(node));
         self.sql.iter_mut().for_each(|sql| sql.start_server(&self.world, node));
@@ -115,7 +110,7 @@ impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
     }
 }
 
-impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
+impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
     type Message = PacketOf<R>;
 
     fn failure_model(&self) -> FailureModel {
@@ -216,8 +211,9 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
         }
     }
 
+    #[inline]
     fn finding(&self) -> Option<Finding> {
-        let mut finding = self.watches.all().iter().find_map(|watch| watch.finding())?;
+        let mut finding = self.watches.all().iter().find(|watch| watch.has_finding())?.finding()?;
         finding.message.extend(self.input.clone());
         Some(finding)
     }
@@ -293,7 +289,7 @@ impl<R: Replica, E: Engines> SystemUnderTest for ProtocolCluster<R, E> {
     }
 }
 
-impl<R: Replica, E: Engines> FaultTarget for ProtocolCluster<R, E> {
+impl<R: Replica> FaultTarget for ProtocolCluster<R> {
     fn now(&self) -> Time {
         self.world.now()
     }
@@ -408,7 +404,7 @@ pub fn run_built_in(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    run_on::<AnyReplica, AnyEngine>(spec, protocol, context, exceeded)
+    run::<AnyReplica>(spec, protocol, context, exceeded)
 }
 
 /// Carries out a run with the servers of a protocol. [`Harness::run`] says when `exceeded` is polled.
@@ -421,27 +417,18 @@ pub fn run<R: Replica>(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    run_on::<R, BoxedEngine>(spec, protocol, context, exceeded)
-}
-
-fn run_on<R: Replica, E: Engines>(
-    spec: &RunSpec,
-    protocol: R::Options,
-    context: RunContext,
-    exceeded: &mut Ask<'_>,
-) -> Result<RunResult, Unfinished> {
     // To report which message caused a violation, a run must clone every message. Cloning is slow, so it is on only in
     // traced or recorded runs. If a replica reports a violation in another run, repeat that run with cloning on, unless
     // the run is part of a hunt.
     let (is_watched, is_hunted) = (context.is_watched(), context.coverage.is_on());
     let mut repeat = RunContext::default();
     repeat.keep_history = context.keep_history;
-    let result = run_once::<R, E>(spec, protocol.clone(), context, is_watched, exceeded)?;
+    let result = run_once::<R>(spec, protocol.clone(), context, is_watched, exceeded)?;
     let needs_input = matches!(&result.report.verdict, Verdict::Violation(finding) if finding.check == LAWS);
     if !needs_input || is_watched || is_hunted {
         return Ok(result);
     }
-    let named = run_once::<R, E>(spec, protocol, repeat, true, exceeded).ok();
+    let named = run_once::<R>(spec, protocol, repeat, true, exceeded).ok();
     Ok(named.filter(|named| named.report.digest == result.report.digest).unwrap_or(result))
 }
 
@@ -459,7 +446,7 @@ fn watch_flushes<R: Replica>(world: &World<PacketOf<R>>, watch: Rc<Watch<R>>, al
     });
 }
 
-fn run_once<R: Replica, E: Engines>(
+fn run_once<R: Replica>(
     spec: &RunSpec,
     protocol: R::Options,
     context: RunContext,
@@ -481,13 +468,13 @@ fn run_once<R: Replica, E: Engines>(
     }
     if harness.uses_operation_order() {
         harness.records.borrow_mut().history.reserve(2 * spec.expected_operations());
-        watches.of(GroupId(0)).collect_order(crate::service::sender_decoder(spec.system.service));
+        watches.of(GroupId(0)).collect_order(crate::service::sender_of);
     }
     if !profile.retries_are_safe {
         harness.world.exclude_old_requests();
     }
     let store = spec.transactions.clone().map(StoreMetadata::new);
-    let cluster = ProtocolCluster::<R, E> {
+    let cluster = ProtocolCluster::<R> {
         sql: SqlTier::new(&harness.spec, store.as_ref(), &harness.records),
         store,
         spec: Rc::clone(&harness.spec),

@@ -3,7 +3,7 @@
 use contract::{GroupId, Index, NodeId, Rejection, Replica};
 use run::nemesis::FaultTarget;
 
-use super::{Engines, ProtocolCluster};
+use super::ProtocolCluster;
 
 /// How many reasons for refusals a finding lists.
 const REFUSALS_MAX: usize = 2;
@@ -35,7 +35,7 @@ impl QuietTail {
     }
 }
 
-impl<R: Replica, E: Engines> ProtocolCluster<R, E> {
+impl<R: Replica> ProtocolCluster<R> {
     pub(super) fn first_laggard(&self) -> Option<String> {
         let targets = self.tail.targets.iter().flatten();
         (0..).map(GroupId).zip(targets).find_map(|(group, target)| self.laggard_of(group, *target))

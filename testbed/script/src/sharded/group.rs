@@ -7,7 +7,7 @@ use contract::{
     Service, Time,
 };
 use protocols::percolator::{Columns, Region, StoreOp, StoreRet, StoreService, columns};
-use runner::BoxedEngine;
+use runner::engine::ServerEngine;
 use storage::LsmOptions;
 use storage::any::AnyOptions;
 
@@ -15,7 +15,7 @@ use crate::disk::Disk;
 
 pub(super) struct Group {
     service: StoreService,
-    engine: BoxedEngine,
+    engine: ServerEngine,
     disk: Disk,
 }
 
@@ -26,7 +26,7 @@ fn finish<T>(disk: &Disk, work: impl Future<Output = Result<T, EngineError>>) ->
 impl Group {
     pub(super) fn new(bugs: Bugs, id: GroupId, founding: Vec<Region>) -> Self {
         let (disk, options) = (Disk::empty(), AnyOptions::Lsm(LsmOptions::default()));
-        let engine = finish(&disk, BoxedEngine::open(&disk.fs(), "store", &options));
+        let engine = finish(&disk, ServerEngine::open(&disk.fs(), "store", &options));
         Self { service: StoreService::new(bugs, id, founding), engine, disk }
     }
 

@@ -1,38 +1,47 @@
-//! The engines, compiled once for all users' protocols.
+//! The engines, compiled once for the simulator, real servers and all users' protocols.
 //!
-//! The compiler generates a future's code in the crate that polls it, so each user's crate would compile the engines again.
-//! The functions of [`boxed`] are not generic and box their futures. That keeps the engines' code in this crate.
+//! The functions of [`calls`] are not generic and box their futures. That keeps the engines' code in this crate.
+
+mod fs;
+
+use std::marker::PhantomData;
 
 use contract::figure::Figure;
-use contract::{Batch, Durability, Engine, EngineError, EngineStats, Family, Range, ReadStore, TornTail};
+use contract::{
+    Batch, BoxedFuture, Durability, Engine, EngineError, EngineStats, Family, Fs, Range, ReadStore, TornTail,
+};
 
-use crate::engine::{AnyEngine, AnyOptions, ServerFs};
+use self::fs::BoxedFs;
+use crate::any::AnyOptions;
 
-type AnySnapshot = storage::any::AnySnapshot<ServerFs>;
+type AnyEngine = crate::any::AnyEngine<BoxedFs>;
+type AnySnapshot = crate::any::AnySnapshot<BoxedFs>;
 type PairVisitor<'a> = &'a mut dyn FnMut(&[u8], &[u8]);
 
-/// Any of the engines on a simulated disk, with one allocation for each call.
+/// Like [`AnyEngine`](crate::any::AnyEngine), but its user compiles no engine. Each call, and each file operation, costs one allocation.
 #[derive(Clone)]
-pub struct BoxedEngine(AnyEngine);
+pub struct BoxedEngine<F>(AnyEngine, PhantomData<F>);
 
 /// A snapshot of a [`BoxedEngine`].
 pub struct BoxedSnapshot(AnySnapshot);
 
-mod boxed {
-    use futures::future::LocalBoxFuture;
-
+mod calls {
     use super::*;
 
     macro_rules! functions {
         ($($name:ident($($argument:ident: $type:ty),*) -> $output:ty = $method:path;)*) => {$(
-            pub(super) fn $name<'a>($($argument: $type),*) -> LocalBoxFuture<'a, Result<$output, EngineError>> {
-                Box::pin($method($($argument),*))
+            pub(super) fn $name<'a>($($argument: $type),*) -> BoxedFuture<'a, Result<$output, EngineError>> {
+                contract::boxed(|| $method($($argument),*))
             }
         )*};
     }
 
+    pub(super) fn figure(engine: &AnyEngine) -> Option<Figure> {
+        engine.figure()
+    }
+
     functions! {
-        open(fs: &'a ServerFs, dir: &'a str, options: &'a AnyOptions) -> AnyEngine = AnyEngine::open;
+        open(fs: &'a BoxedFs, dir: &'a str, options: &'a AnyOptions) -> AnyEngine = AnyEngine::open;
         write(engine: &'a AnyEngine, batch: Batch, durability: Durability) -> () = Engine::write;
         sync(engine: &'a AnyEngine) -> () = Engine::sync;
         checkpoint(engine: &'a AnyEngine, dir: &'a str) -> () = Engine::checkpoint;
@@ -46,13 +55,13 @@ mod boxed {
     }
 }
 
-impl Engine for BoxedEngine {
-    type Fs = ServerFs;
+impl<F: Fs> Engine for BoxedEngine<F> {
+    type Fs = F;
     type Options = AnyOptions;
     type Snapshot = BoxedSnapshot;
 
-    async fn open(fs: &ServerFs, dir: &str, options: &AnyOptions) -> Result<Self, EngineError> {
-        boxed::open(fs, dir, options).await.map(Self)
+    async fn open(fs: &F, dir: &str, options: &AnyOptions) -> Result<Self, EngineError> {
+        Ok(Self(calls::open(&BoxedFs::new(fs.clone()), dir, options).await?, PhantomData))
     }
 
     fn torn_tails(&self) -> &[TornTail] {
@@ -60,11 +69,11 @@ impl Engine for BoxedEngine {
     }
 
     async fn write(&self, batch: Batch, durability: Durability) -> Result<(), EngineError> {
-        boxed::write(&self.0, batch, durability).await
+        calls::write(&self.0, batch, durability).await
     }
 
     async fn sync(&self) -> Result<(), EngineError> {
-        boxed::sync(&self.0).await
+        calls::sync(&self.0).await
     }
 
     fn snapshot(&self) -> BoxedSnapshot {
@@ -72,11 +81,11 @@ impl Engine for BoxedEngine {
     }
 
     async fn checkpoint(&self, dir: &str) -> Result<(), EngineError> {
-        boxed::checkpoint(&self.0, dir).await
+        calls::checkpoint(&self.0, dir).await
     }
 
     async fn maintain(&self) -> Result<bool, EngineError> {
-        boxed::maintain(&self.0).await
+        calls::maintain(&self.0).await
     }
 
     fn needs_maintenance(&self) -> bool {
@@ -84,7 +93,7 @@ impl Engine for BoxedEngine {
     }
 
     async fn verify(&self) -> Result<(), EngineError> {
-        boxed::verify(&self.0).await
+        calls::verify(&self.0).await
     }
 
     fn stats(&self) -> EngineStats {
@@ -96,13 +105,21 @@ impl Engine for BoxedEngine {
     }
 
     fn figure(&self) -> Option<Figure> {
-        self.0.figure()
+        calls::figure(&self.0)
     }
 }
 
-impl ReadStore for BoxedEngine {
+impl<F> ReadStore for BoxedEngine<F> {
+    fn get_boxed<'a>(
+        &'a self,
+        family: Family,
+        key: &'a [u8],
+    ) -> BoxedFuture<'a, Result<Option<Vec<u8>>, EngineError>> {
+        calls::get(&self.0, family, key)
+    }
+
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
-        boxed::get(&self.0, family, key).await
+        calls::get(&self.0, family, key).await
     }
 
     async fn visit(
@@ -111,13 +128,13 @@ impl ReadStore for BoxedEngine {
         limit: usize,
         pair: PairVisitor<'_>,
     ) -> Result<usize, EngineError> {
-        boxed::visit(&self.0, range, limit, pair).await
+        calls::visit(&self.0, range, limit, pair).await
     }
 }
 
 impl ReadStore for BoxedSnapshot {
     async fn get_in(&self, family: Family, key: &[u8]) -> Result<Option<Vec<u8>>, EngineError> {
-        boxed::get_in_snapshot(&self.0, family, key).await
+        calls::get_in_snapshot(&self.0, family, key).await
     }
 
     async fn visit(
@@ -126,6 +143,6 @@ impl ReadStore for BoxedSnapshot {
         limit: usize,
         pair: PairVisitor<'_>,
     ) -> Result<usize, EngineError> {
-        boxed::visit_snapshot(&self.0, range, limit, pair).await
+        calls::visit_snapshot(&self.0, range, limit, pair).await
     }
 }
