@@ -30,7 +30,7 @@ pub(crate) enum Suite {
     Sql,
     /// What it costs to record a run, and to make its page.
     Recording,
-    /// The time until a sweep finds each planted bug, beside another commit's. This takes about an hour for each run.
+    /// The time until a sweep finds each planted bug, beside another commit's. This takes about half an hour for each run.
     Bugs,
     /// The README's build, beside another commit's. Each is built once.
     Build,

@@ -84,6 +84,9 @@ enum Chore {
         /// How many rows the storage engines have.
         #[arg(long, default_value_t = 1_000_000)]
         rows: u64,
+        /// With `bugs`: when a sweep gives up.
+        #[arg(long, default_value_t = 60)]
+        seconds: u64,
         /// With `bugs`: only bugs with this in their names.
         #[arg(long, value_name = "TEXT")]
         only: Vec<String>,
@@ -166,11 +169,11 @@ fn main() -> ExitCode {
         Chore::Matrix { seeds, kinds } => matrix::run(root, seeds, &kinds),
         Chore::Laws { of } => exit_code("laws", laws::run(root, of)),
         Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
-        Chore::Bench { what, runs, rows, against, only } => {
+        Chore::Bench { what, runs, rows, against, only, seconds } => {
             let peers = root.join("xtask/peers");
             let other = against.as_deref().unwrap_or(release::LATEST);
             let measured = match what {
-                bench::Suite::Bugs => against::bugs::run(root, other, runs, &only),
+                bench::Suite::Bugs => against::bugs::run(root, other, runs, seconds, &only),
                 bench::Suite::Build => against::build::run(root, other),
                 bench::Suite::World if against.is_some() => against::runs::run(root, other, runs),
                 _ if against.is_some() => {

@@ -41,7 +41,11 @@ pub(crate) fn libraries(tree: &Path) -> io::Result<Vec<(String, PathBuf)>> {
 pub(crate) fn cargo_build(tree: &Path, target: &Path) -> Command {
     let mut cargo = Command::new("cargo");
     cargo.args(["build", "--release", "--locked", "--quiet", "--package", "seedbed-cli"]);
-    cargo.arg("--target-dir").arg(target).current_dir(tree);
+    cargo.arg("--target-dir").arg(target).arg("--manifest-path").arg(tree.join("Cargo.toml"));
+    // Cargo merges the settings of all folders above its own (Cargo Book, "Configuration"), and has passed our variables
+    // on. Another commit must be built with its own settings alone.
+    cargo.current_dir(std::env::temp_dir()).env_remove("MALLOC_CONF");
+    cargo.arg("--config").arg(tree.join(".cargo/config.toml"));
     cargo
 }
 

@@ -8,22 +8,27 @@ use crate::kills::miss_reason;
 use crate::kills::search::{Method, Target};
 use crate::release::{build, checkout};
 
-/// A sweep gives up after this time, and counts with it.
-const LIMIT_SECONDS: u64 = 60;
+/// This tree's sweeps last so many times as long if the other commit has found the bug, so that bad luck loses none.
+const PATIENCE: u64 = 5;
 /// The distance between the first seeds of two sweeps. No sweep gets that far.
 const SEED_STEP: u64 = 1 << 24;
 
-/// The CPU seconds of one program's sweeps for one bug. `None` stands for a sweep that gave up.
+/// One program's sweeps for one bug.
 #[derive(Default)]
-struct SearchTimes(Vec<Option<f64>>);
+struct SearchTimes {
+    /// CPU time. A sweep that gave up counts with its limit.
+    seconds: Vec<f64>,
+    has_find: bool,
+}
 
 impl SearchTimes {
-    fn has_find(&self) -> bool {
-        self.0.iter().any(Option::is_some)
+    fn add(&mut self, found_after: Option<f64>, limit: u64) {
+        self.seconds.push(found_after.unwrap_or(limit as f64));
+        self.has_find |= found_after.is_some();
     }
 
     fn mean(&self) -> f64 {
-        geometric_mean(self.0.iter().map(|seconds| seconds.unwrap_or(LIMIT_SECONDS as f64)))
+        geometric_mean(self.seconds.iter().copied())
     }
 }
 
@@ -39,12 +44,11 @@ fn geometric_mean(figures: impl ExactSizeIterator<Item = f64>) -> f64 {
 }
 
 /// Gives each program `runs` sweeps for each bug, on its own swarms. The seeds are fresh, so no swarm is tuned to them.
-pub(crate) fn run(root: &Path, revision: &str, runs: usize, only: &[String]) -> io::Result<()> {
+pub(crate) fn run(root: &Path, revision: &str, runs: usize, seconds: u64, only: &[String]) -> io::Result<()> {
     let (old, new) = (build(&checkout(root, revision)?)?, build(root)?);
-    let first_seed = u64::from(fastrand::u32(..)) * SEED_STEP;
     let mut targets = Target::all(&old)?;
     targets.retain(|target| target.is_named_by(only));
-    println!("seeds from {first_seed}; CPU seconds, geometric mean of {runs} sweeps\n");
+    println!("CPU seconds, geometric mean of {runs} sweeps\n");
     println!("| bug | {revision} | this tree | ratio |\n|---|---|---|---|");
     let compare = |old_target: &Target, new_target: &Target| {
         let mut times = BugTimes {
@@ -52,20 +56,23 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize, only: &[String]) -> 
             old: SearchTimes::default(),
             new: SearchTimes::default(),
         };
-        for seed in (0..runs as u64).map(|run| first_seed + run * SEED_STEP) {
-            let search = |target: &Target, program| {
-                let kill = target.search(program, Method::Sweep, seed, LIMIT_SECONDS)?;
-                io::Result::Ok(kill.map(|kill| kill.seconds))
+        for _ in 0..runs {
+            // Bugs that shared their seeds would share their luck.
+            let seed = u64::from(fastrand::u32(..)) * SEED_STEP;
+            let search = |target: &Target, program, limit| {
+                io::Result::Ok(target.search(program, Method::Sweep, seed, limit)?.map(|kill| kill.seconds))
             };
-            times.old.0.push(search(old_target, &old)?);
+            times.old.add(search(old_target, &old, seconds)?, seconds);
             // This tree is known to miss the bug. One sweep must show that the other commit misses it too.
-            if !times.old.has_find() && miss_reason(&times.bug).is_some() {
+            if !times.old.has_find && miss_reason(&times.bug).is_some() {
                 return Ok(times);
             }
-            times.new.0.push(search(new_target, &new)?);
+            let limit = if times.old.has_find { PATIENCE * seconds } else { seconds };
+            times.new.add(search(new_target, &new, limit)?, limit);
         }
-        let (old, new) = (times.old.mean(), times.new.mean());
-        println!("| `{}` | {old:.2} | {new:.2} | {:.2} |", times.bug, new / old);
+        let [old, new] = [&times.old, &times.new]
+            .map(|it| format!("{}{:.2}", if it.has_find { "" } else { "over " }, it.mean()));
+        println!("| `{}` | {old} | {new} | {:.2} |", times.bug, times.new.mean() / times.old.mean());
         Ok(times)
     };
     let new_targets = Target::all(&new)?;
@@ -78,7 +85,7 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize, only: &[String]) -> 
 }
 
 fn summary(bugs: &[BugTimes]) -> String {
-    let found = Vec::from_iter(bugs.iter().filter(|bug| bug.old.has_find()));
+    let found = Vec::from_iter(bugs.iter().filter(|bug| bug.old.has_find));
     let [old, new] = [|bug: &&BugTimes| bug.old.mean(), |bug: &&BugTimes| bug.new.mean()]
         .map(|mean| geometric_mean(found.iter().map(mean)));
     let names = |is_listed: fn(&&BugTimes) -> bool| {
@@ -90,8 +97,8 @@ fn summary(bugs: &[BugTimes]) -> String {
         "{} bugs that the other commit finds: {new:.2} s against {old:.2} s, ratio {:.2}\nlost: {}\ngained: {}",
         found.len(),
         new / old,
-        names(|bug| bug.old.has_find() && !bug.new.has_find()),
-        names(|bug| !bug.old.has_find() && bug.new.has_find()),
+        names(|bug| bug.old.has_find && !bug.new.has_find),
+        names(|bug| !bug.old.has_find && bug.new.has_find),
     )
 }
 
@@ -101,17 +108,18 @@ mod tests {
 
     #[test]
     fn lost_bug_counts_with_the_limit_and_gained_bug_does_not_count() {
+        let times = |sweeps: Vec<Option<f64>>| {
+            let mut times = SearchTimes::default();
+            sweeps.into_iter().for_each(|found_after| times.add(found_after, 60));
+            times
+        };
         let bugs = [
             ("faster", vec![Some(2.0), Some(8.0)], vec![Some(0.3), Some(1.2)]),
             ("lost", vec![Some(16.0)], vec![None]),
             ("gained", vec![None], vec![Some(0.1)]),
             ("hidden", vec![None], vec![]),
         ]
-        .map(|(bug, old, new)| BugTimes {
-            bug: bug.to_owned(),
-            old: SearchTimes(old),
-            new: SearchTimes(new),
-        });
+        .map(|(bug, old, new)| BugTimes { bug: bug.to_owned(), old: times(old), new: times(new) });
         assert_eq!(
             summary(&bugs),
             "2 bugs that the other commit finds: 6.00 s against 8.00 s, ratio 0.75\nlost: lost\ngained: gained"

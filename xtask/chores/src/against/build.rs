@@ -1,22 +1,33 @@
 //! `cargo xtask bench build`: the CPU time of the README's build, from an empty folder.
 
-use std::io;
 use std::path::Path;
 use std::process::Command;
+use std::{fs, io, thread};
 
 use super::measure;
 use crate::process::output;
 use crate::release::{cargo_build, checkout};
 
 /// Builds `revision` and this tree once each, and prints their times.
+///
+/// The builds run side by side with one job each, because a shared machine changes its speed within minutes.
 pub(crate) fn run(root: &Path, revision: &str) -> io::Result<()> {
-    let seconds = |tree: &Path| {
+    let seconds = |tree: &Path, target: &Path| {
         // Downloads are no part of the build.
         output(Command::new("cargo").args(["fetch", "--locked", "--quiet"]).current_dir(tree))?;
-        let target = tempfile::tempdir_in(root.join("target"))?;
-        io::Result::Ok(measure(&mut cargo_build(tree, target.path()))?.cpu / 1e3)
+        io::Result::Ok(measure(cargo_build(tree, target).args(["--jobs", "1"]))?.cpu / 1e3)
     };
-    let (old, new) = (seconds(&checkout(root, revision)?)?, seconds(root)?);
+    let (other, target) = (checkout(root, revision)?, tempfile::tempdir_in(root.join("target"))?);
+    // The other benchmarks reuse this build.
+    let other_target = other.join("target");
+    if other_target.exists() {
+        fs::remove_dir_all(&other_target)?;
+    }
+    let (new, old) = thread::scope(|scope| {
+        let old = scope.spawn(|| seconds(&other, &other_target));
+        (seconds(root, target.path()), old.join().expect("a build should not panic"))
+    });
+    let (new, old) = (new?, old?);
     println!("CPU seconds of a release build: {new:.0} for this tree, {old:.0} for {revision}");
     println!("ratio: {:.2}; below 1 is better", new / old);
     Ok(())

@@ -28,3 +28,23 @@ fn measure(command: &mut Command) -> io::Result<ResourceUsage> {
     let cpu = (ended.rusage.utime + ended.rusage.stime).as_secs_f64() * 1e3;
     Ok(ResourceUsage { cpu, memory: ended.rusage.maxrss as f64 / f64::from(1 << 20) })
 }
+
+/// Like [`measure`], but the time includes children that the command leaves behind. Older commits leave their guests, and
+/// wait4(2) counts only the children that were waited for. This process must have no other child.
+#[cfg(target_os = "linux")]
+fn measure_with_orphans(command: &mut Command) -> io::Result<ResourceUsage> {
+    use rustix::process::{WaitOptions, getpid, set_child_subreaper, wait};
+    // The fields `cutime` and `cstime` of proc_pid_stat(5), in ticks of 10 ms.
+    let of_children = || {
+        let stat = std::fs::read_to_string("/proc/self/stat")?;
+        let after_name = stat.rsplit(')').next().unwrap_or_default().split_whitespace();
+        io::Result::Ok(10.0 * after_name.skip(13).take(2).flat_map(str::parse::<f64>).sum::<f64>())
+    };
+    set_child_subreaper(Some(getpid()))?;
+    let (usage, before) = (measure(command)?, of_children()?);
+    while wait(WaitOptions::empty()).is_ok() {}
+    Ok(ResourceUsage { cpu: usage.cpu + of_children()? - before, ..usage })
+}
+
+#[cfg(not(target_os = "linux"))]
+use measure as measure_with_orphans;

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::measure;
+use super::measure_with_orphans;
 use crate::bench;
 use crate::process::output;
 use crate::release::{LATEST, build, checkout};
@@ -66,7 +66,9 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
     println!("this tree : {short}, each pair in turn, median (least to most) of {runs}; below 1 is better");
     println!("{:<42} {:>8} {:>6} {:>22} {:>22}", "", "CPU ms", "MiB", "CPU time", "memory");
     for Workload { name, arguments } in workloads {
-        let once = |program: &Path| measure(Command::new(program).args(&arguments).current_dir(&scratch));
+        let once = |program: &Path| {
+            measure_with_orphans(Command::new(program).args(&arguments).current_dir(&scratch))
+        };
         // Warm the page cache with one unmeasured run of each binary.
         once(&old)?;
         once(&new)?;

@@ -80,6 +80,10 @@ impl Target {
         let ended = child.wait4()?;
         if !matches!(ended.status.code(), Some(0 | 1 | 3)) {
             let errors = fs::read_to_string(errors)?;
+            // An older swarm may lack the workload that the bug needs.
+            if errors.contains("cannot reach it") {
+                return Ok(None);
+            }
             return Err(io::Error::other(format!("seedbed {line}: {}\n{errors}", ended.status)));
         }
         let seconds = (ended.rusage.utime + ended.rusage.stime).as_secs_f64();
