@@ -149,11 +149,14 @@ def poll(between):
 print(poll(int), poll(os.getppid))
 output, input = os.pipe()
 threading.Thread(target=os.read, args=[output, 1]).start()
-print(poll(int))
+while_blocked = poll(int)
+FUTEX, WAKE = 202, 1
+ctypes.CDLL(None).syscall(FUTEX, 0, WAKE, 1)
+print(while_blocked, poll(int))
 os.write(input, b'x')";
-    for (millis, first) in [(0, "fast fast"), (10, "slow fast")] {
+    for (millis, lines) in [(0, ["fast fast", "fast fast"]), (10, ["slow fast", "fast slow"])] {
         let Some(mut lab) = Lab::new(1) else { return };
         lab.poll_slack = Duration::from_millis(millis);
-        assert_eq!(lab.run(SCRIPT).lines, [first, "fast"], "with a slack of {millis} ms");
+        assert_eq!(lab.run(SCRIPT).lines, lines, "with a slack of {millis} ms");
     }
 }

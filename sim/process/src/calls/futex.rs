@@ -8,6 +8,7 @@ use nix::libc;
 
 use super::time::NANOS;
 use super::{Call, Exception, Reply, never_restart};
+use crate::polling::POLLING_NAPS;
 use crate::thread::Thread;
 
 /// The word on which threads wait.
@@ -79,7 +80,12 @@ impl Call<'_> {
                 let deadline = self.duration(time, NANOS)?.map(|time| self.deadline_at(clock as u64, time));
                 self.wait_on_futex(key, value, third as u32, deadline).await
             }
-            libc::FUTEX_WAKE => Ok(queue.wake(key, value, u32::MAX)),
+            libc::FUTEX_WAKE => {
+                if self.thread.naps.get() >= POLLING_NAPS {
+                    self.kernel.brake.hand_over();
+                }
+                Ok(queue.wake(key, value, u32::MAX))
+            }
             libc::FUTEX_WAKE_BITSET => Ok(queue.wake(key, value, third as u32)),
             libc::FUTEX_CMP_REQUEUE if self.tracee.read_int(address)? != third as i32 => {
                 Err(Errno::EAGAIN.into())

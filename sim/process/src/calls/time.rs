@@ -9,6 +9,7 @@ use nix::libc;
 
 use super::{Call, Exception, Reply};
 use crate::descriptor::{Counter, Object, Timer};
+use crate::polling::POLLING_NAPS;
 use crate::signal::Signal;
 
 /// The unit of the second field of a `struct timespec`, and that of a `struct timeval`.
@@ -19,8 +20,6 @@ const SECOND: u64 = 1_000_000_000;
 const FOREVER: u64 = 1 << 62;
 /// Linux lets a sleep end this much later (prctl(2), `PR_SET_TIMERSLACK`).
 const SLACK: u64 = 50_000;
-/// After this many sleeps of at most [`SLACK`], with no work between them, a thread counts as polling.
-const POLLING_NAPS: u32 = 32;
 
 /// The next expiration of a timer, and its period or 0.
 type Schedule = Option<(u64, u64)>;

@@ -44,6 +44,17 @@ pub(super) fn resume(thread: Pid, until: Until, signal: c_int) -> nix::Result<()
     Errno::result(unsafe { libc::ptrace(request as _, thread.as_raw(), 0_usize, signal as usize) }).map(drop)
 }
 
+/// Sets the registers up to `orig_rax`. The kernel checks each register, and those of segments slowly.
+pub(super) fn set_general_registers(thread: Pid, mut registers: libc::user_regs_struct) -> nix::Result<()> {
+    let iov_len = std::mem::offset_of!(libc::user_regs_struct, rip);
+    let mut part = libc::iovec { iov_base: (&raw mut registers).cast(), iov_len };
+    // SAFETY: the kernel reads `iov_len` bytes of `registers`, which has more, and writes only `part` (ptrace(2)).
+    Errno::result(unsafe {
+        libc::ptrace(libc::PTRACE_SETREGSET as _, thread.as_raw(), libc::NT_PRSTATUS as usize, &raw mut part)
+    })
+    .map(drop)
+}
+
 /// Waits until a thread stops or ends, and returns the status.
 pub(super) fn wait(thread: Pid) -> nix::Result<c_int> {
     let mut status = 0;

@@ -152,10 +152,12 @@ impl Tracee {
 
     /// Sets the result of the thread's own call. An error is its negated number.
     pub(crate) fn finish(&self, result: u64) -> nix::Result<()> {
-        ptrace::setregs(
-            self.thread,
-            user_regs_struct { orig_rax: NO_CALL, rax: result, ..self.registers.get() },
-        )
+        let registers = user_regs_struct { orig_rax: NO_CALL, rax: result, ..self.registers.get() };
+        match self.is_at_entry.get() {
+            // No call was injected, so the other registers are still the thread's own.
+            true => sys::set_general_registers(self.thread, registers),
+            false => ptrace::setregs(self.thread, registers),
+        }
     }
 
     /// Makes the thread repeat its call, after the handler of a signal.
