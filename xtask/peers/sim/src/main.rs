@@ -4,7 +4,7 @@
 //! response before it sends another, over links that take 1 to 10 ms and lose nothing. *Timers*: 1000 tasks
 //! of one node that sleep for about a millisecond each time. Only ratios within one run are meaningful.
 //!
-//! `cargo run --release -- [RUNS] [SYSTEM]`: medians of so many runs (7), of the systems with this text in their names.
+//! `cargo run --release -- [RUNS] [SYSTEM] [TABLE]`: medians of so many runs (7), of the systems with this text in their names.
 
 mod madsim_peer;
 mod moonpool_peer;
@@ -14,6 +14,7 @@ mod tcp;
 mod turmoil_peer;
 mod udp;
 
+use std::process::Command;
 use std::time::Duration;
 
 use cpu_time::ProcessTime;
@@ -143,26 +144,37 @@ fn main() {
         .nth(1)
         .map_or(7, |runs| runs.parse().expect("the first argument should be a number of runs"));
     let wanted = std::env::args().nth(2).unwrap_or_default();
-    for (what, mut benchmarks) in benchmarks() {
-        benchmarks.retain(|benchmark| benchmark.system.contains(&wanted));
-        if benchmarks.is_empty() {
-            continue;
+    match std::env::args().nth(3) {
+        Some(table) => {
+            print_table(table.parse().expect("the third argument should be a table's index"), runs, &wanted)
         }
-        println!("\n| {what} | median | least | times |\n|---|---|---|---|");
-        // Interleave the systems' runs, so that a change in the machine's load affects all of them.
-        let mut figures = vec![Vec::new(); benchmarks.len()];
-        for _ in 0..runs.max(1) {
-            benchmarks
-                .iter()
-                .zip(&mut figures)
-                .for_each(|(benchmark, figures)| figures.push(measure(benchmark)));
-        }
-        figures.iter_mut().for_each(|figures| figures.sort_by(f64::total_cmp));
-        let median = |figures: &[f64]| figures[figures.len() / 2];
-        let ours = median(&figures[0]);
-        for (benchmark, figures) in benchmarks.iter().zip(&figures) {
-            let times = median(figures) / ours;
-            println!("| {} | {:.0} | {:.0} | {times:.1} |", benchmark.system, median(figures), figures[0]);
-        }
+        // Each table gets a process. The heap that the short runs leave makes later tasks up to half as slow again.
+        None => (0..benchmarks().len()).for_each(|table| {
+            let program = std::env::current_exe().expect("the program should know its path");
+            let status =
+                Command::new(program).args([&runs.to_string(), &wanted, &table.to_string()]).status();
+            assert!(status.is_ok_and(|status| status.success()), "table {table} failed");
+        }),
+    }
+}
+
+fn print_table(index: usize, runs: usize, wanted: &str) {
+    let (what, benchmarks) = &mut benchmarks()[index];
+    benchmarks.retain(|benchmark| benchmark.system.contains(wanted));
+    if benchmarks.is_empty() {
+        return;
+    }
+    println!("\n| {what} | median | least | times |\n|---|---|---|---|");
+    // Interleave the systems' runs, so that a change in the machine's load affects all of them.
+    let mut figures = vec![Vec::new(); benchmarks.len()];
+    for _ in 0..runs.max(1) {
+        benchmarks.iter().zip(&mut figures).for_each(|(benchmark, figures)| figures.push(measure(benchmark)));
+    }
+    figures.iter_mut().for_each(|figures| figures.sort_by(f64::total_cmp));
+    let median = |figures: &[f64]| figures[figures.len() / 2];
+    let ours = median(&figures[0]);
+    for (benchmark, figures) in benchmarks.iter().zip(&figures) {
+        let times = median(figures) / ours;
+        println!("| {} | {:.0} | {:.0} | {times:.1} |", benchmark.system, median(figures), figures[0]);
     }
 }
