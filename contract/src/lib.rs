@@ -16,6 +16,8 @@
 mod boxed;
 pub mod bug;
 pub mod bytes;
+#[doc(hidden)]
+pub mod cold;
 mod effect;
 pub mod engine;
 pub mod env;

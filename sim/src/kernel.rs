@@ -6,6 +6,7 @@ use std::ops::RangeInclusive;
 use std::task::Waker;
 use std::time::Duration;
 
+use contract::cold::ColdSort as _;
 use contract::{Address, NodeId, Time, TimerId};
 
 use crate::clock::Clock;
@@ -482,7 +483,7 @@ impl KernelState {
         self.end_incarnation(node);
         self.endpoints[node as usize].powered = false;
         let mut requests = self.requests.drain_where(|request| request.node == node);
-        requests.sort_unstable_by_key(|request| request.number);
+        requests.cold_sort_by_key(|request| request.number);
         self.digest.event(DigestEventKind::Crash, [self.now.0, self.code(node)]);
         let (digest, mut sectors) = (&mut self.digest, Vec::new());
         let report = self.disks[node as usize].power_loss(&requests, |aftermath| match aftermath {
@@ -521,7 +522,7 @@ impl KernelState {
         let node = self.index(node.into());
         let mut requests: Vec<&DiskRequest> =
             self.requests.iter().filter(|request| request.node == node).collect();
-        requests.sort_unstable_by_key(|request| request.number);
+        requests.cold_sort_by_key(|request| request.number);
         requests
     }
 

@@ -1,9 +1,7 @@
 //! Sorting and searching.
 //!
 //! The bucket sort and the galloping search are for nearly sorted data. Operations come in return order, so their
-//! invocations are sorted too, except among concurrent operations. The *cold* sorts are for code that rarely runs.
-
-use std::cmp::Ordering;
+//! invocations are sorted too, except among concurrent operations.
 
 /// The indices of `keys`, stably sorted by key.
 ///
@@ -50,33 +48,6 @@ pub(crate) fn sort_by<T: Copy>(items: &mut Vec<T>, key: impl Fn(&T) -> u32) {
     }
 }
 
-/// A stable sort for cold paths.
-///
-/// The standard sorts compile to 5 to 10 kB for each type and comparator. All callers of this function share one sort
-/// of indices, at the price of an indirect call per comparison.
-pub(crate) fn cold_sort_by<T>(items: &mut Vec<T>, compare: impl Fn(&T, &T) -> Ordering) {
-    if let Some(order) = cold_order(items.len(), &|a, b| compare(&items[a as usize], &items[b as usize])) {
-        *items = permuted(std::mem::take(items), &order);
-    }
-}
-
-/// Like [`cold_sort_by`], by a key.
-pub(crate) fn cold_sort_by_key<T, K: Ord>(items: &mut Vec<T>, key: impl Fn(&T) -> K) {
-    cold_sort_by(items, |a, b| key(a).cmp(&key(b)));
-}
-
-/// The indices below `count`, stably sorted. `None` if they are sorted already.
-#[inline(never)]
-fn cold_order(count: usize, compare: &dyn Fn(u32, u32) -> Ordering) -> Option<Vec<u32>> {
-    let count = u32::try_from(count).expect("a sorted list has fewer than 2^32 items");
-    if (1..count).all(|index| compare(index - 1, index).is_le()) {
-        return None;
-    }
-    let mut order: Vec<u32> = (0..count).collect();
-    order.sort_by(|a, b| compare(*a, *b));
-    Some(order)
-}
-
 /// Reorders items by a permutation of their indices.
 pub(crate) fn permuted<T>(items: Vec<T>, order: &[u32]) -> Vec<T> {
     let mut items: Vec<Option<T>> = items.into_iter().map(Some).collect();
@@ -102,7 +73,7 @@ pub(crate) fn partition_point_near<T>(items: &[T], near: usize, is_low: impl Fn(
 
 #[cfg(test)]
 mod tests {
-    use super::{cold_sort_by_key, partition_point_near, sorted};
+    use super::{partition_point_near, sorted};
     use crate::generate::Draw;
 
     #[test]
@@ -114,18 +85,6 @@ mod tests {
             let mut expected: Vec<u32> = (0..round).collect();
             expected.sort_by_key(|number| keys[*number as usize]);
             assert_eq!(sorted(&keys), expected);
-        }
-    }
-
-    #[test]
-    fn cold_sort_matches_the_standard_stable_sort() {
-        let mut draw = Draw(2);
-        for count in 0..100 {
-            let mut items: Vec<(u32, u32)> = (0..count).map(|index| (draw.below(5), index)).collect();
-            let mut expected = items.clone();
-            expected.sort_by_key(|(key, _)| *key);
-            cold_sort_by_key(&mut items, |(key, _)| *key);
-            assert_eq!(items, expected);
         }
     }
 

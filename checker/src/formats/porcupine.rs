@@ -25,11 +25,11 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
+use contract::cold::ColdSort as _;
 use contract::{ClientId, EventKind, History, Outcome, Time};
 use serde_json::{Map, Value, json};
 
 use super::{FormatError, Recording};
-use crate::collections::sorting;
 use crate::division::outlines;
 use crate::judge::Budget;
 use crate::linearizability::Search;
@@ -93,7 +93,7 @@ fn lanes<O, R>(history: &History<O, R>) -> Vec<usize> {
         }
     }
     let mut all = lives.clone();
-    sorting::cold_sort_by(&mut all, Ord::cmp);
+    all.cold_sort();
     all.dedup();
     lives.iter().map(|life| all.partition_point(|before| before < life)).collect()
 }

@@ -21,13 +21,13 @@
 use std::collections::BTreeSet;
 
 use contract::Time;
+use contract::cold::ColdSort as _;
 use serde_json::{Value, json};
 
 use super::initial::InitialValues;
 use super::names::NameInterner;
 use super::{FormatError, Kind, Record, Recorder, Recording, line_error};
 use crate::collections::sorted_map::SortedMap;
-use crate::collections::sorting;
 use crate::explain::short;
 use crate::isolation::{Decision, IsolationLevel, Level, Malformed, Outcome, Question, Report, Transaction};
 use crate::judge::{Budget, Exhausted};
@@ -164,9 +164,7 @@ impl Recording {
         // Among events with the same time, put invocations before returns, so that their transactions count as
         // concurrent. Exception: if a process returns and invokes again at the same time, its return stays before that
         // invocation.
-        sorting::cold_sort_by_key(&mut events, |(time, kind, number)| {
-            (*time, *number, *kind != Kind::Invoke)
-        });
+        events.cold_sort_by_key(|(time, kind, number)| (*time, *number, *kind != Kind::Invoke));
         let mut is_late = vec![true; events.len()];
         let mut last: SortedMap<u32, Option<(u64, usize)>> = SortedMap::default();
         for (index, (time, kind, number)) in events.iter().enumerate() {
@@ -177,7 +175,7 @@ impl Recording {
             }
         }
         let mut events: Vec<_> = events.into_iter().zip(is_late).collect();
-        sorting::cold_sort_by_key(&mut events, |((time, ..), is_late)| (*time, *is_late));
+        events.cold_sort_by_key(|((time, ..), is_late)| (*time, *is_late));
         let mut recorder = Recorder::new(Some(A::MODEL.to_owned()), Value::Null);
         // Processes whose last transaction has an unknown outcome.
         let mut unknown: BTreeSet<u64> = BTreeSet::new();

@@ -2,10 +2,10 @@
 
 use std::fmt;
 
+use contract::cold::ColdSort as _;
 use serde::{Deserialize, Serialize};
 
 use super::level::IsolationLevel;
-use crate::collections::sorting;
 
 /// A kind of anomaly. The names are Adya's and Elle's.
 ///
@@ -107,7 +107,7 @@ pub struct Report {
 impl Report {
     /// Sorts the anomalies, the most severe first.
     pub(super) fn sort(&mut self) {
-        sorting::cold_sort_by_key(&mut self.anomalies, |anomaly| (anomaly.order, anomaly.kind));
+        self.anomalies.cold_sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
     }
 
     /// Whether the report has no anomaly of a kind that a level forbids. That does not prove every level.

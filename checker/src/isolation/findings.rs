@@ -1,11 +1,12 @@
 //! Collects anomalies for any model of transactions.
 
+use contract::cold::ColdSort as _;
+
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
 use super::graph::{Dependency, Edge, EdgeList};
 use super::history::{Outcome, Transaction, TransactionSpan};
 use super::order::report;
 use super::search::{ReadWriteSet, TransactionsToOrder};
-use crate::collections::sorting;
 
 /// The anomalies found so far, and which transactions are known to have taken effect.
 pub(super) struct AnomalyCollector {
@@ -49,7 +50,7 @@ impl AnomalyCollector {
         mut replaced: Vec<(u64, V, u32)>,
         describe: impl Fn(u64, V) -> String,
     ) {
-        sorting::cold_sort_by(&mut replaced, Ord::cmp);
+        replaced.cold_sort();
         for pair in replaced.windows(2) {
             let [(key, version, a), (other_key, other_version, b)] = *pair else {
                 unreachable!("windows(2) yields pairs")
@@ -72,7 +73,7 @@ impl AnomalyCollector {
         assert_eq!(accesses.len(), self.spans.len(), "each transaction needs one read-write set");
         (0..).zip(&mut accesses).for_each(|(number, accesses)| accesses.number = number);
         accesses.retain(|accesses| self.is_committed[accesses.number as usize]);
-        sorting::cold_sort_by_key(&mut accesses, |accesses| self.spans[accesses.number as usize].invoked);
+        accesses.cold_sort_by_key(|accesses| self.spans[accesses.number as usize].invoked);
         TransactionsToOrder { accesses }
     }
 

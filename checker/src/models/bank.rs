@@ -2,11 +2,11 @@
 
 use std::fmt;
 
+use contract::cold::ColdSort as _;
 use serde_json::Value;
 
 use super::answer::Datum;
 use super::{Expected, Recorded, bank_sums};
-use crate::collections::sorting;
 use crate::parts::Part;
 use crate::spec::{Decided, Keys, Spec, Whole};
 
@@ -173,7 +173,7 @@ fn balances(value: &Value) -> Result<Vec<(Datum, Option<i64>)>, Expected> {
         Value::Array(pairs) => pairs.iter().map(pair).collect::<Result<_, _>>()?,
         _ => return Err(wrong()),
     };
-    sorting::cold_sort_by(&mut balances, Ord::cmp);
+    balances.cold_sort();
     Ok(balances)
 }
 

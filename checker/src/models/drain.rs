@@ -12,11 +12,11 @@
 use std::collections::BTreeMap;
 
 use contract::OpId;
+use contract::cold::ColdSort as _;
 use serde_json::Value;
 
 use super::answer::Answer;
 use crate::collections::sorted_map::SortedMap;
-use crate::collections::sorting;
 use crate::formats::{FormatError, Judged, Kind, Record, Recorder, Recording};
 use crate::judge::Verdict;
 use crate::weak::Consistency;
@@ -98,7 +98,7 @@ impl Expansion {
                 }
             }
         }
-        sorting::cold_sort_by_key(&mut expander.placed, |placed| placed.position);
+        expander.placed.cold_sort_by_key(|placed| placed.position);
         let mut recorder = Recorder::new(None, recording.initial.clone());
         let mut origins = Vec::new();
         for PlacedRecord { origin, record, .. } in expander.placed {

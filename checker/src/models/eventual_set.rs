@@ -11,13 +11,13 @@
 //! `set-full` ignores elements of the second kind, but its `set` does not.
 
 use contract::OpId;
+use contract::cold::ColdSort as _;
 
 use super::answer::{Answer, Datum};
 use super::erased::{ErasedOp, ErasedRet, ErasedState, answer};
 use super::set::{Op, Set};
 use super::{Expected, reader};
 use crate::collections::interner::ContentInterner;
-use crate::collections::sorting;
 use crate::division::split;
 use crate::explain::{Violation, describe, failure, format_time, short};
 use crate::formats::{FormatError, Judged, Kind, Located, Recording};
@@ -58,7 +58,7 @@ pub fn judge(recording: &Recording) -> Result<JudgedSets, FormatError> {
     if parts.iter().any(|part| part.keys.is_empty()) {
         let mut reads: Vec<SetOperation<'_>> =
             parts.iter().flat_map(|part| &part.operations).copied().collect();
-        sorting::cold_sort_by_key(&mut reads, |read| read.end);
+        reads.cold_sort_by_key(|read| read.end);
         let answered = reads.len();
         parts = vec![Part::new(Vec::new(), reads, answered).with_history(history.events())];
     }

@@ -24,6 +24,7 @@
 //! it is blind only if no cas failed.
 
 use contract::Bytes;
+use contract::cold::ColdSort as _;
 use contract::kv::{Op, Ret};
 
 use super::kv::Kv;
@@ -129,7 +130,7 @@ pub(super) fn goals<'h>(part: &Part<'h, Kv>) -> Goals<'h, Bytes> {
             _ => {}
         }
     }
-    goals.sort_unstable();
+    goals.cold_sort();
     goals.dedup();
     let expects = |operation: &KvOperation<'h>| match operation.op {
         Op::Cas { key, expected: Some(expected), value } => Some((key, expected, value)),
@@ -148,7 +149,7 @@ pub(super) fn goals<'h>(part: &Part<'h, Kv>) -> Goals<'h, Bytes> {
             !leads
         });
     }
-    goals.sort_unstable();
+    goals.cold_sort();
     let found = goals.into_iter().map(|(key, value)| (key, Content::Bytes(value))).collect();
     Goals { found, refused }
 }

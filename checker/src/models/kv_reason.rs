@@ -4,11 +4,11 @@
 //! for every order.
 
 use contract::Bytes;
+use contract::cold::ColdSort as _;
 use contract::kv::{Op, Ret};
 
 use super::kv::Kv;
 use super::latest::LatestReturnTimes;
-use crate::collections::sorting;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::{Operation, Part};
 use crate::spec::Reason;
@@ -48,7 +48,7 @@ pub(super) fn reason(part: &Part<'_, Kv>, initial: &Kv, failing: usize) -> Optio
         (Op::Scan { from, to }, Ret::Pairs(pairs)) => {
             let mut keys: Vec<&Bytes> = part.keys.iter().chain(pairs.iter().map(|(key, _)| key)).collect();
             keys.retain(|key| from <= *key && *key < to);
-            sorting::cold_sort_by(&mut keys, Ord::cmp);
+            keys.cold_sort();
             keys.dedup();
             keys.truncate(8 + SEARCHED_OPERATIONS_MAX / part.operations.len());
             keys.into_iter().find_map(|key| {

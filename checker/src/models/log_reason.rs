@@ -3,10 +3,10 @@
 //! Each reason is proved from the operations' intervals alone, so it holds for every order.
 
 use contract::OpId;
+use contract::cold::ColdSort as _;
 
 use super::answer::{Answer, Datum};
 use super::log::Op;
-use crate::collections::sorting;
 use crate::explain::{describe, failure, format_time, short};
 use crate::parts::Operation;
 use crate::spec::Reason;
@@ -124,8 +124,8 @@ impl<'l, 'h> LogHistoryView<'l, 'h> {
         let mut there: Vec<(&Datum, Option<&LogOperation<'h>>)> =
             self.initial.iter().map(|element| (element, None)).collect();
         there.extend(self.appends(reader).map(|(append, element)| (element, Some(append))));
-        sorting::cold_sort_by(&mut shown, Ord::cmp);
-        sorting::cold_sort_by_key(&mut there, |(element, _)| *element);
+        shown.cold_sort();
+        there.cold_sort_by_key(|(element, _)| *element);
         for same in shown.chunk_by(|a, b| a == b) {
             let low = there.partition_point(|(element, _)| *element < same[0]);
             let count = there[low..].iter().take_while(|(element, _)| *element == same[0]).count();

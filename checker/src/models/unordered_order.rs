@@ -7,13 +7,14 @@
 //!
 //! *Gap* `g` is the time between the events `g` and `g + 1`.
 
+use contract::cold::ColdSort as _;
+
 use super::answer::Answer;
 use super::any_of::AnyOf;
 use super::erased::{ErasedState, answer};
 use super::queue::Op;
 use super::unordered_queue::UnorderedQueue;
 use crate::collections::interner::ContentInterner;
-use crate::collections::sorting;
 use crate::explain::{describe, format_time, short};
 use crate::parts::{NEVER, Operation, Part};
 use crate::spec::{Decided, Reason};
@@ -149,7 +150,7 @@ fn ordered(part: &Part<'_, ErasedState>, stays: &[Stay], empties: &[usize]) -> D
         let because = format!("{since}, and since then the queue cannot have been empty");
         return refuted(part, index, "not-empty", &because, enqueue);
     }
-    sorting::cold_sort_by(&mut turns, Ord::cmp);
+    turns.cold_sort();
     Decided::Ordered(turns.into_iter().map(|(_, _, index)| index as u32).collect())
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use contract::cold::ColdSort as _;
 use serde_json::Value;
 
 use super::exchange::Exchange;
@@ -116,7 +117,7 @@ impl SetStatistics {
                 statistics.lost += usize::from(last_absent.is_some_and(|read| known.returned < read.invoked));
             }
         }
-        statistics.stable_latencies.sort_unstable();
+        statistics.stable_latencies.cold_sort();
         statistics
     }
 

@@ -19,6 +19,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use contract::cold::ColdSort as _;
 use contract::{Effect, Effects, Membership, NodeId, Payload, Rejection, RequestId};
 
 use super::options::ChangeMode;
@@ -214,7 +215,7 @@ impl Raft {
                 leading.peers.push(FollowerProgress::new(peer, last));
             }
         }
-        leading.peers.sort_by_key(|progress| progress.peer);
+        leading.peers.cold_sort_by_key(|progress| progress.peer);
     }
 }
 

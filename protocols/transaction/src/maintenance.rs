@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use contract::cold::ColdCollect as _;
 use contract::{BoxedFuture, GroupId, Order, Time, boxed};
 use protocols::percolator::{
     Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, StoreRet, Timestamp,
@@ -59,7 +60,8 @@ impl Database {
             if !bugs::skips_lock_resolution(self.options.bugs) {
                 self.resolve_all(until).await?;
             }
-            let mut groups: BTreeSet<GroupId> = self.regions().iter().map(|region| region.group).collect();
+            let mut groups: BTreeSet<GroupId> =
+                self.regions().iter().map(|region| region.group).cold_collect();
             groups.extend(extra_groups);
             for group in groups {
                 self.collect_batch(group, safepoint, until).await?;
@@ -77,7 +79,7 @@ impl Database {
     ) -> BoxedFuture<'_, Result<(), RequestTimeout>> {
         boxed(|| async move {
             let until = || self.now() + timeout;
-            for group in BTreeSet::from_iter(self.regions().iter().map(|region| region.group)) {
+            for group in self.regions().iter().map(|region| region.group).cold_collect::<BTreeSet<_>>() {
                 while self.ask_group(group, StoreOp::IsCollecting, until()).await?
                     == StoreRet::Collecting(true)
                 {

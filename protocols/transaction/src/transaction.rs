@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::ops::Bound;
 
+use contract::cold::ColdSort as _;
 use contract::{BoxedFuture, Bytes, Order, Time, boxed};
 use protocols::percolator::{Ret, RowFilter, ShardOp, Span, Timestamp};
 
@@ -78,7 +79,7 @@ impl Database {
             };
             if self.options.mode == CommitMode::Pessimistic && !keys.is_empty() {
                 transaction.acquired = keys.to_vec();
-                transaction.acquired.sort_unstable();
+                transaction.acquired.cold_sort();
                 transaction.acquired.dedup();
                 if let Err(failed) = transaction.acquire().await {
                     transaction.rollback();

@@ -1,5 +1,6 @@
 //! Blocked links: partitions drop messages, and clogs hold them.
 
+use contract::cold::ColdSort as _;
 use contract::{Address, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -168,7 +169,7 @@ impl LinkBlockages {
 /// If a node is in two groups.
 pub(crate) fn between(groups: &[Vec<NodeId>]) -> Vec<Links> {
     let mut members: Vec<NodeId> = groups.iter().flatten().copied().collect();
-    members.sort_unstable();
+    members.cold_sort();
     let twice = members.windows(2).find(|pair| pair[0] == pair[1]);
     assert!(twice.is_none(), "a node is in two groups of a partition: {twice:?}");
     Links::between_groups(groups)

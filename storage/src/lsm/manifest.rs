@@ -27,6 +27,7 @@
 
 use std::rc::Rc;
 
+use contract::cold::ColdSort as _;
 use contract::{Bug, Bugs, EngineError, File, Fs, FsError, OpenMode, TornTail};
 
 use super::table::TableMeta;
@@ -195,8 +196,8 @@ impl<F: Fs> Manifest<F> {
             return corrupt("an edit is missing");
         }
         let mut named: Vec<_> = state.added.iter().map(|(level, meta)| (*level, meta.number)).collect();
-        named.sort_unstable();
-        tables.sort_unstable();
+        named.cold_sort();
+        tables.cold_sort();
         if named != tables { corrupt("edits lead to other tables") } else { Ok(end) }
     }
 

@@ -8,6 +8,7 @@
 
 use std::rc::Rc;
 
+use contract::cold::ColdSort as _;
 use contract::{EngineError, Fs};
 
 use super::cache::BlockCache;
@@ -76,9 +77,9 @@ impl<F: Fs> TableSet<F> {
             assert!(table.meta.smallest < table.meta.end, "a key range must start before its end");
             levels[*level].push(Rc::clone(table));
         }
-        levels[0].sort_by_key(|table| table.meta.number);
+        levels[0].cold_sort_by_key(|table| table.meta.number);
         for level in &mut levels[1..] {
-            level.sort_by(|a, b| a.meta.smallest.cmp(&b.meta.smallest));
+            level.cold_sort_by(|a, b| a.meta.smallest.cmp(&b.meta.smallest));
         }
         let single = levels[0].iter().rev().map(|table| vec![Rc::clone(table)]);
         let deeper = levels[1..].iter().filter(|level| !level.is_empty()).cloned();

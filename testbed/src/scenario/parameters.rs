@@ -4,6 +4,7 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use contract::cold::ColdSort as _;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use super::decode::{Decode, TableFields, TomlValue, WithSpan};
@@ -130,7 +131,7 @@ fn own(info: &KindInfo) -> Schema {
 fn words(setting: Setting) -> Vec<&'static str> {
     let settings = KINDS.iter().flat_map(|info| info.settings).filter(|(known, _)| *known == setting);
     let mut words: Vec<Word> = settings.flat_map(|(_, words)| *words).copied().collect();
-    words.sort_unstable();
+    words.cold_sort();
     words.dedup();
     words.into_iter().map(Word::name).collect()
 }

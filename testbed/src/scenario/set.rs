@@ -12,6 +12,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use contract::cold::ColdCollect as _;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
@@ -205,7 +206,7 @@ pub(super) fn respan<'i>(node: TomlValue<'i>, place: &dyn Fn(Range<usize>) -> Sp
             let moved = table.into_iter().map(|(key, value)| {
                 (Spanned::new(place(key.span()), key.into_inner()), respan(value, place))
             });
-            DeValue::Table(moved.collect())
+            DeValue::Table(moved.cold_collect())
         }
         scalar => scalar,
     };

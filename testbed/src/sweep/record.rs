@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contract::Seed;
+use contract::cold::ColdCollect as _;
 use run::limit::{Ask, Exceeded};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
@@ -141,7 +142,7 @@ impl RunRecord {
         Self {
             digest: Some(report.digest),
             ns: report.simulated.0,
-            own: own.map(|(name, times)| (name.to_owned(), times)).collect(),
+            own: own.map(|(name, times)| (name.to_owned(), times)).cold_collect(),
             counts,
             outcome: Outcome::from(&report.verdict),
             idle: report.operations.invoked == 0,

@@ -2,6 +2,7 @@
 
 use checker::Violation;
 use checker::isolation::{Anomaly, AnomalyKind};
+use contract::cold::ColdSort as _;
 use contract::{Bytes, OpId, Time};
 
 use crate::{Event, Timeline, What};
@@ -39,7 +40,7 @@ impl Blame {
         let witnesses =
             violation.core.iter().chain(&violation.reason.named).filter(|id| **id != violation.failing);
         let mut witnesses: Vec<usize> = witnesses.map(index).collect();
-        witnesses.sort_unstable();
+        witnesses.cold_sort();
         witnesses.dedup();
         Self {
             law: violation.check.clone(),

@@ -21,6 +21,7 @@ use std::fmt;
 use std::ops::Range;
 use std::rc::Rc;
 
+use contract::cold::ColdSort as _;
 use contract::{Address, ClientId, GroupId, NodeId, Time};
 
 pub use crate::blame::Blame;
@@ -217,7 +218,7 @@ impl Timeline {
             .filter_map(|word| word.strip_prefix('n')?.parse().ok());
         let mut nodes: Vec<NodeId> =
             numbers.filter(|number| (1..=self.nodes).contains(number)).map(NodeId).collect();
-        nodes.sort_unstable();
+        nodes.cold_sort();
         nodes.dedup();
         nodes
     }

@@ -14,6 +14,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use contract::cold::ColdSort as _;
 use nix::errno::Errno;
 use nix::libc;
 use program::Node;
@@ -253,7 +254,7 @@ impl FileTree {
                 }
             }
         }
-        entries.sort();
+        entries.cold_sort();
         Ok(entries)
     }
 

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use checker::isolation::{lists, registers};
+use contract::cold::{ColdCollect as _, ColdSort as _};
 
 use super::connection::{Rows, line};
 use crate::records::TransactionActions;
@@ -143,7 +144,7 @@ struct Breach {
 
 fn record_reads(keys: &[u64], rows: &[&Row], actions: &mut TransactionActions) -> Result<(), Breach> {
     let breach = |message: &str| Breach { check: "query-result", message: message.to_owned() };
-    let mut found = BTreeMap::from_iter(keys.iter().map(|key| (*key, None)));
+    let mut found: BTreeMap<_, _> = keys.iter().map(|key| (*key, None)).cold_collect();
     for row in rows {
         let place = number(row, KEY).and_then(|key| found.get_mut(&key.cast_unsigned()));
         let place = place.ok_or_else(|| breach("a query returned a row that its condition excludes"))?;
@@ -198,7 +199,7 @@ fn check_index(of_index: &[&Row], of_table: &[&Row]) -> Result<(), Breach> {
         let mut rows = Vec::from_iter(
             rows.iter().map(|row| std::array::from_fn::<_, SOURCE, _>(|column| number(row, column))),
         );
-        rows.sort_unstable();
+        rows.cold_sort();
         rows
     };
     if sorted(of_index) == sorted(of_table) {
