@@ -247,6 +247,12 @@ where
         self.journal.get().map_or(0, |journal| journal.position())
     }
 
+    /// Whether the server is still reading its journal, or the engine of a group.
+    pub fn is_loading(&self) -> bool {
+        self.journal.get().is_none()
+            || self.all().any(|group| group.view().is_none() && group.failure().is_none())
+    }
+
     /// The torn tails that a group's engine cut when it was opened.
     pub fn torn_tails(&self, group: GroupId) -> Vec<TornTail> {
         self.group(group)

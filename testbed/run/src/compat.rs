@@ -134,6 +134,7 @@ impl From<&Plan> for RunSpec {
             schedule: plan.faults.into_iter().map(entry).collect(),
             client_targets: BTreeMap::new(),
             limits: plan.limits,
+            spares_recovery: false,
             zones: plan.zones,
             founders: plan.founders,
             checks: plan.checks,

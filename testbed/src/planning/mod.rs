@@ -177,6 +177,8 @@ impl Scenario {
         let visibility = Visibility::of(&spec.system);
         let faults = FaultPlanner { choices, nodes, zones: &spec.zones, quiet_from, versions, visibility };
         spec.schedule = faults.plan(&self.faults, self.swarm.as_ref());
+        // A hunt may add `bit-rot` to any seed of a swarm.
+        spec.spares_recovery = self.swarm.is_some() || self.lists_fault(Kind::BitRot);
         // Listing files costs flushes, so a swarm does it only in the seeds that may lose one.
         spec.engine.lists_files = self.lists_fault(Kind::LostFile)
             || spec.faults().any(|fault| fault.action.kind == Kind::LostFile);

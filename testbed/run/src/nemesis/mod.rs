@@ -474,7 +474,7 @@ impl Nemesis {
                     skip_reason = Some(format!("nothing: {node} is down already"));
                     return false;
                 }
-                if system.is_loading_log(node)
+                if system.is_loading_log(node, action.kind)
                     && !self.limiter.admits_while_loading(action.kind, &action.settings)
                 {
                     skip_reason = Some(format!("withheld: {node} is reading its log"));

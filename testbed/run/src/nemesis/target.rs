@@ -8,6 +8,8 @@ use contract::{Control, Membership, NodeId, Seed, Time};
 use sim::Injected;
 use sim::fault::Fault;
 
+use crate::plan::Kind;
+
 /// The reason for a wake-up of the nemesis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wake {
@@ -89,8 +91,8 @@ pub trait FaultTarget {
     fn is_up(&self, node: NodeId) -> bool;
     /// Whether a node is up, and is neither recovering its in-memory state nor about to lose it.
     fn remembers(&self, node: NodeId) -> bool;
-    /// Whether a node is up, is still reading its log, and would not notice damage to it.
-    fn is_loading_log(&self, _node: NodeId) -> bool {
+    /// Whether a node is up, is still reading its log, and may not notice damage of this kind to it.
+    fn is_loading_log(&self, _node: NodeId, _damage: Kind) -> bool {
         false
     }
     /// Whether a node refuses to start if it lost a file that it needs. It may then restart after that fault.

@@ -253,7 +253,7 @@ impl FaultTarget for ProgramCluster {
         self.is_up(node)
     }
 
-    fn is_loading_log(&self, node: NodeId) -> bool {
+    fn is_loading_log(&self, node: NodeId, _damage: crate::plan::Kind) -> bool {
         self.is_up(node) && self.reports.is_recovering(node)
     }
 

@@ -90,6 +90,9 @@ pub struct RunSpec {
     /// The fault limit.
     #[serde(default)]
     pub limits: Limits,
+    /// Whether that limit withholds `bit-rot` from a protocol's server until it has read its disk.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spares_recovery: bool,
     /// The nodes of each zone. An unlisted node forms its own zone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<Vec<NodeId>>,
@@ -217,6 +220,7 @@ impl RunSpec {
             zones: Vec::new(),
             founders: None,
             checks,
+            spares_recovery: false,
             recovery: RecoverySpec::default(),
             expectations: Vec::new(),
             until,

@@ -16,7 +16,7 @@ use run::limit::{Ask, Unfinished};
 use run::measure::Sample;
 use run::nemesis::{FaultTarget, Nemesis, SharedAlarms, Stop, Wake};
 use run::panics::Caught;
-use run::plan::Event as NodeEvent;
+use run::plan::{Event as NodeEvent, Kind};
 use run::records::{Records, SharedRecords};
 use run::report::{Finding, Storage, Verdict};
 use run::stability::{self, Connectivity};
@@ -312,6 +312,13 @@ impl<R: Replica> FaultTarget for ProtocolCluster<R> {
         let recovered = server.views().filter(|(_, view)| view.role != Role::Recovering);
         // A disk error stops the server, even if the request outlasts its fault.
         recovered.count() == self.watches.all().len() && !self.world.awaits_disk_error(node)
+    }
+
+    fn is_loading_log(&self, node: NodeId, damage: Kind) -> bool {
+        // A flipped bit in a log's last records looks like a torn write. Other faults give an error, or strike later writes.
+        self.spec.spares_recovery
+            && damage == Kind::BitRot
+            && self.servers[node.slot()].as_ref().is_some_and(Server::is_loading)
     }
 
     fn stop(&self, node: NodeId) -> Option<Stop> {
