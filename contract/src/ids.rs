@@ -163,7 +163,7 @@ impl fmt::Display for Epoch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.owner() {
             Some(node) => write!(f, "e{}.{node}", self.round()),
-            None => write!(f, "e{}", self.0),
+            None => f.write_str("e").and_then(|()| f.write_str(itoa::Buffer::new().format(self.0))),
         }
     }
 }

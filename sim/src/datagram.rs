@@ -1,5 +1,6 @@
 //! Sending and delivering datagrams: the messages that travel outside a stream.
 
+use std::fmt::Write as _;
 use std::hash::Hash;
 
 use contract::{Address, Time, WireSize};
@@ -54,16 +55,14 @@ impl<M: Clone + Hash + WireSize> WorldInner<M> {
         };
         let words = [state.now.0, state.pair(from, to.endpoint), hash, fate];
         state.digest.event(DigestEventKind::Send, words);
-        if state.is_traced() {
-            let text = (self.format.borrow())(&message);
-            let fate = match outcome.fate {
-                MessageFate::Arrives => format!("arrives {arrival}"),
-                fate => format!("{fate:?}").to_lowercase(),
-            };
-            state.trace(|state| {
-                format!("send {} > {} {fate}: {text}", state.address(from), state.address(to.endpoint))
-            });
-        }
+        state.trace(|state, line| {
+            let (from, to) = (state.address(from), state.address(to.endpoint));
+            match outcome.fate {
+                MessageFate::Arrives => write!(line, "send {from} > {to} arrives {arrival}: ")?,
+                fate => write!(line, "send {from} > {to} {}: ", format!("{fate:?}").to_lowercase())?,
+            }
+            self.format.get()(&message, line)
+        });
         let id = state.stats.messages_sent;
         self.show_sent(state, (from, to.endpoint), &message, hash);
         // An endpoint's incarnation number is odd when it is up and even when it is down. A receiver that is down may
@@ -80,7 +79,7 @@ impl<M: Clone + Hash + WireSize> WorldInner<M> {
             let arrival = Time(leaves.saturating_add(latency));
             state.stats.messages_duplicated += 1;
             state.digest.event(DigestEventKind::Duplicate, [arrival.0]);
-            state.trace(|_| format!("duplicate arrives {arrival}"));
+            state.trace(|_, line| write!(line, "duplicate arrives {arrival}"));
             let copy = Datagram { id, from, to, hash, bytes, message: message.clone() };
             let ticket = self.datagrams.borrow_mut().insert(copy);
             state.queue.push(arrival, tie, QueuedEventKind::Message, ticket);
@@ -135,17 +134,15 @@ impl<M> WorldInner<M> {
         let down = !(state.is_alive(to) || outlives_restart() && state.is_up(to.endpoint));
         let kind = if cut || down { DigestEventKind::Drop } else { DigestEventKind::Deliver };
         state.digest.event(kind, [state.now.0, state.pair(from, to.endpoint), hash]);
-        if state.is_traced() {
-            let text = (self.format.borrow())(&arriving.message);
-            let verb = match (cut, down) {
-                (true, _) => "cut",
-                (_, true) => "down",
-                _ => "deliver",
-            };
-            state.trace(|state| {
-                format!("{verb} {} < {}: {text}", state.address(to.endpoint), state.address(from))
+        state.trace(|state, line| {
+            line.push_str(match (cut, down) {
+                (true, _) => "cut ",
+                (_, true) => "down ",
+                _ => "deliver ",
             });
-        }
+            write!(line, "{} < {}: ", state.address(to.endpoint), state.address(from))?;
+            self.format.get()(&arriving.message, line)
+        });
         if cut {
             state.lose(id, MessageFate::Cut);
         } else if down {

@@ -8,6 +8,7 @@ mod cached;
 mod file;
 
 use std::cell::Cell;
+use std::fmt::Write as _;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
 use std::rc::Rc;
@@ -117,7 +118,7 @@ impl SimFs {
         let node = self.owner.endpoint;
         let words = [state.now.0, state.code(node), what as u64, file, len, bytes_hash(path.as_bytes())];
         state.digest.event(DigestEventKind::Directory, words);
-        state.trace(|state| format!("disk {} {what:?} {path} {len}", state.address(node)));
+        state.trace(|state, line| write!(line, "disk {} {what:?} {path} {len}", state.address(node)));
         state.show(|state| Sight::Metadata { node: state.address(node), change: what, path, len });
     }
 
@@ -174,14 +175,14 @@ impl SimFs {
         if state.machine.is_some() {
             due = state.share_disk((node, file), access, bytes, due);
         }
-        state.trace(|state| {
+        state.trace(|state, line| {
             let node = state.address(node);
             let path = if path.is_empty() { "/" } else { path };
-            let until = match due {
-                CompletionTime::At(done, _) => format!("until {done}"),
-                CompletionTime::Arm(_) => "for the arm".to_owned(),
-            };
-            format!("disk {node} {access:?} {path} at {offset}, {bytes} bytes, {until}")
+            write!(line, "disk {node} {access:?} {path} at {offset}, {bytes} bytes, ")?;
+            match due {
+                CompletionTime::At(done, _) => write!(line, "until {done}"),
+                CompletionTime::Arm(_) => line.write_str("for the arm"),
+            }
         });
         let is_due = !stalled && matches!(due, CompletionTime::At(done, _) if done <= state.now);
         let waits = !is_due && !self.kernel.is_disk_instant.get();
@@ -261,7 +262,7 @@ impl SimFs {
         state.stats.disk_troubles += 1;
         let words = [state.now.0, state.code(node), bytes_hash(what.as_bytes())];
         state.digest.event(DigestEventKind::DiskError, words);
-        state.trace(|state| format!("disk {} {what} {path}", state.address(node)));
+        state.trace(|state, line| write!(line, "disk {} {what} {path}", state.address(node)));
         state.show(|state| Sight::DiskTrouble { node: state.address(node), what, path });
     }
 

@@ -1,7 +1,7 @@
 //! The part of a world that is independent of the message type: state, tasks and event handling. All handles share it.
 
 use std::cell::{Cell, RefCell};
-use std::fmt::Write as _;
+use std::fmt::{self, Write as _};
 use std::ops::RangeInclusive;
 use std::task::Waker;
 use std::time::Duration;
@@ -31,6 +31,7 @@ use crate::stats::{CrashReport, WorldStats};
 use crate::tap::{Sight, Tap};
 use crate::task::{BoxedTask, TaskExecutor};
 use crate::timer::Timers;
+use crate::trace::{TraceSink, TraceWriter};
 use crate::world::FlushCallback;
 
 /// A node or a client. Nodes are indexed first, then clients.
@@ -108,9 +109,6 @@ pub(crate) struct BreakPoint {
     pub(crate) waiters: Vec<Waker>,
 }
 
-/// Where a trace goes, line by line.
-type TraceSink = Box<dyn FnMut(&str)>;
-
 pub(crate) struct KernelState {
     pub(crate) now: Time,
     pub(crate) queue: EventQueue,
@@ -139,7 +137,7 @@ pub(crate) struct KernelState {
     pub(crate) stats: WorldStats,
     /// The endpoint whose task runs, or whose event is being dispatched.
     pub(crate) acting: Option<u32>,
-    sink: Option<TraceSink>,
+    trace: Option<RefCell<TraceWriter>>,
     pub(crate) tap: Option<Tap>,
     pub(crate) flush_alarm: Option<FlushCallback>,
 }
@@ -187,7 +185,7 @@ impl Kernel {
             digest: RollingDigest::new(config.seed),
             stats: WorldStats::default(),
             acting: None,
-            sink: None,
+            trace: None,
             tap: None,
             flush_alarm: None,
             endpoints,
@@ -322,26 +320,15 @@ impl KernelState {
     }
 
     pub(crate) fn set_sink(&mut self, sink: TraceSink) {
-        self.sink = Some(sink);
-    }
-
-    pub(crate) fn is_traced(&self) -> bool {
-        self.sink.is_some()
+        self.trace = Some(TraceWriter::new(sink).into());
     }
 
     /// Writes a line into the trace, if tracing is on.
     #[inline]
-    pub(crate) fn trace(&mut self, line: impl FnOnce(&Self) -> String) {
-        if self.sink.is_some() {
-            self.write_trace(line(self));
+    pub(crate) fn trace(&self, text: impl FnOnce(&Self, &mut String) -> fmt::Result) {
+        if let Some(trace) = &self.trace {
+            trace.borrow_mut().write(self.now, |line| text(self, line));
         }
-    }
-
-    #[cold]
-    fn write_trace(&mut self, text: String) {
-        let mut line = String::with_capacity(text.len() + 32);
-        let _ = write!(line, "{} {text}", self.now);
-        self.sink.iter_mut().for_each(|sink| sink(&line));
     }
 
     pub(crate) fn address(&self, endpoint: u32) -> Address {
@@ -356,7 +343,7 @@ impl KernelState {
     fn task_runs(&mut self, endpoint: u32, number: u32) {
         self.acting = Some(endpoint);
         self.digest.event(DigestEventKind::Task, [self.now.0, self.code(endpoint), number.into()]);
-        self.trace(|state| format!("run {} task {number}", state.address(endpoint)));
+        self.trace(|state, line| write!(line, "run {} task {number}", state.address(endpoint)));
     }
 
     #[inline]
@@ -379,7 +366,7 @@ impl KernelState {
         self.stats.timers_fired += 1;
         self.acting = Some(endpoint);
         self.digest.event(DigestEventKind::Timer, [self.now.0, self.code(endpoint), timer.0.into()]);
-        self.trace(|state| format!("timer {} {timer}", state.address(endpoint)));
+        self.trace(|state, line| write!(line, "timer {} {timer}", state.address(endpoint)));
         self.show(|state| Sight::Timer(state.address(endpoint)));
         Some((self.address(endpoint), timer))
     }
@@ -399,7 +386,7 @@ impl KernelState {
         self.stats.events += 1;
         self.acting = None;
         self.digest.event(DigestEventKind::Control, [self.now.0, what]);
-        self.trace(|_| format!("control {what}"));
+        self.trace(|_, line| write!(line, "control {what}"));
         Some(what)
     }
 
@@ -464,7 +451,7 @@ impl KernelState {
         }
         self.digest.event(DigestEventKind::Crash, [self.now.0, self.code(node), 1]);
         self.stats.kills += 1;
-        self.trace(|state| format!("kill {}", state.address(node)));
+        self.trace(|state, line| write!(line, "kill {}", state.address(node)));
         self.show(|_| Sight::Killed(NodeId::new(node as u16 + 1)));
         orphaned
     }
@@ -498,7 +485,7 @@ impl KernelState {
         self.digest.event(DigestEventKind::Lost, words);
         self.stats.crashes += 1;
         self.stats.lost.add(&report);
-        self.trace(|state| format!("crash {} {report}", state.address(node)));
+        self.trace(|state, line| write!(line, "crash {} {report}", state.address(node)));
         self.show(|_| Sight::Crashed {
             node: NodeId::new(node as u16 + 1),
             sectors: &sectors,
@@ -534,7 +521,7 @@ impl KernelState {
             endpoint.powered = true;
             let code = endpoint.code;
             self.digest.event(DigestEventKind::Restart, [self.now.0, code]);
-            self.trace(|_| format!("restart {node}"));
+            self.trace(|_, line| write!(line, "restart {node}"));
             self.show(|_| Sight::Restarted(node));
             if self.is_linux {
                 self.cancel_writes(index);

@@ -185,6 +185,7 @@ mod stream;
 mod tap;
 mod task;
 mod timer;
+mod trace;
 mod world;
 
 pub use config::{

@@ -1,5 +1,6 @@
 //! Sleeping tasks.
 
+use std::fmt::Write as _;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
@@ -132,7 +133,7 @@ impl KernelState {
         }
         self.stats.events += 1;
         self.digest.event(DigestEventKind::Wake, [self.now.0, self.code(owner.endpoint)]);
-        self.trace(|state| format!("wake {}", state.address(owner.endpoint)));
+        self.trace(|state, line| write!(line, "wake {}", state.address(owner.endpoint)));
         waker
     }
 }

@@ -4,6 +4,7 @@
 //! gap. Eventually the sender treats the connection as broken. It gets [`Event::Disconnect`] at once, and its peer gets
 //! it on the next contact. A side that closes a connection itself gets no event.
 
+use std::fmt::Write as _;
 use std::hash::Hash;
 use std::time::Duration;
 
@@ -69,8 +70,13 @@ impl<M: Hash + WireSize> WorldInner<M> {
         let Some((epoch, number, opens)) = state.connections.send(direction) else {
             state.lose(id, MessageFate::Cut);
             state.digest.event(DigestEventKind::Unheard, [state.now.0, state.direction(direction), hash]);
-            return state.trace(|state| {
-                format!("segment {} > {} to a stream that has ended", state.address(from), state.address(to))
+            return state.trace(|state, line| {
+                write!(
+                    line,
+                    "segment {} > {} to a stream that has ended",
+                    state.address(from),
+                    state.address(to)
+                )
             });
         };
         let segment = Segment {
@@ -107,9 +113,9 @@ impl<M> WorldInner<M> {
         let words = [state.now.0, state.direction(direction), segment.hash, outcome.fate as u64, arrival.0];
         state.digest.event(DigestEventKind::Segment, words);
         let (epoch, number) = (segment.epoch, segment.number);
-        state.trace(|state| {
+        state.trace(|state, line| {
             let (from, to) = (state.address(from), state.address(to));
-            format!("segment {from} > {to} {epoch}#{number} {:?} {arrival}", outcome.fate)
+            write!(line, "segment {from} > {to} {epoch}#{number} {:?} {arrival}", outcome.fate)
         });
         match outcome.fate {
             MessageFate::Arrives => {
@@ -141,7 +147,9 @@ impl<M> WorldInner<M> {
             drop(self.segments.borrow_mut().remove(ticket));
         }
         state.digest.event(DigestEventKind::Close, [state.now.0, state.direction(direction), epoch.into()]);
-        state.trace(|state| format!("close {} > {} {epoch}", state.address(from), state.address(to)));
+        state.trace(|state, line| {
+            write!(line, "close {} > {} {epoch}", state.address(from), state.address(to))
+        });
         let outcome = state.network.draw_stream(state.now, from as usize, to as usize, 0);
         self.reset_after(state, direction, epoch, outcome);
     }
@@ -274,7 +282,7 @@ impl<M> WorldInner<M> {
             state
                 .digest
                 .event(DigestEventKind::Disconnect, [state.now.0, state.direction(direction), epoch.into()]);
-            state.trace(|_| format!("disconnect {to_address} < {from_address} {epoch}"));
+            state.trace(|_, line| write!(line, "disconnect {to_address} < {from_address} {epoch}"));
             state.stats.disconnects += 1;
             state.show(|_| Sight::Disconnected { at: to_address, peer: from_address });
             return Some(Event::Disconnect { at: to_address, peer: from_address, stream });
@@ -283,10 +291,10 @@ impl<M> WorldInner<M> {
             return None;
         }
         state.digest.event(DigestEventKind::Deliver, [state.now.0, state.direction(direction), hash]);
-        if state.is_traced() {
-            let text = (self.format.borrow())(&message);
-            state.trace(|_| format!("deliver {to_address} < {from_address} {epoch}#{number}: {text}"));
-        }
+        state.trace(|_, line| {
+            write!(line, "deliver {to_address} < {from_address} {epoch}#{number}: ")?;
+            self.format.get()(&message, line)
+        });
         state.stats.messages_delivered += 1;
         state.show(|_| Sight::Delivered { id, to: to_address });
         if state.gates.any() {

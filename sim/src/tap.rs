@@ -1,6 +1,7 @@
 //! Taps observe a world's events as values. They affect neither the run nor its digest.
 
 use std::fmt::Display;
+use std::fmt::Write as _;
 use std::rc::Rc;
 
 use contract::{Address, NodeId, Time};
@@ -108,7 +109,7 @@ impl<M> World<M> {
 
     /// Writes a line into the trace that the digest does not cover.
     pub fn remark(&self, line: &str) {
-        self.kernel().state.borrow_mut().trace(|_| line.to_owned());
+        self.kernel().state.borrow_mut().trace(|_, out| out.write_str(line));
     }
 }
 

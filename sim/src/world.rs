@@ -1,7 +1,7 @@
 //! The world: one queue, one clock, one seed.
 
-use std::cell::RefCell;
-use std::fmt::{self, Display};
+use std::cell::{Cell, RefCell};
+use std::fmt::{self, Display, Write as _};
 use std::rc::Rc;
 
 use contract::{Address, NodeId, StreamId, Time, TimerId};
@@ -73,7 +73,7 @@ pub(crate) struct WorldInner<M> {
     pub(crate) datagrams: RefCell<Slab<Datagram<M>>>,
     pub(crate) segments: RefCell<Slab<Segment<M>>>,
     /// Formats a message for the trace; set with the trace.
-    pub(crate) format: RefCell<fn(&M) -> String>,
+    pub(crate) format: Cell<fn(&M, &mut String) -> fmt::Result>,
     /// Set with the tap.
     pub(crate) message_cache: RefCell<Option<MessageCache<M>>>,
 }
@@ -121,12 +121,11 @@ impl<M> World<M> {
     pub fn with_settings(config: &WorldConfig, settings: &WorldSettings) -> Self {
         let kernel = Rc::new(Kernel::new(config, settings));
         let drop_guard = Rc::new(TaskDropGuard(Rc::clone(&kernel)));
-        let format: fn(&M) -> String = |_| String::new();
         let inner = WorldInner {
             kernel,
             datagrams: RefCell::default(),
             segments: RefCell::default(),
-            format: RefCell::new(format),
+            format: Cell::new(|_, _| Ok(())),
             message_cache: RefCell::new(None),
         };
         Self { inner: Rc::new(inner), drop_guard }
@@ -378,7 +377,9 @@ impl<M> World<M> {
         }
         state.digest.event(DigestEventKind::Partition, []);
         state.digest.words(&words);
-        state.trace(|_| format!("partition {}", crate::fault::partition::NodeGroupsDisplay(groups)));
+        state.trace(|_, line| {
+            write!(line, "partition {}", crate::fault::partition::NodeGroupsDisplay(groups))
+        });
         state.block(blocks::between(groups), Blocking::Drop)
     }
 
@@ -386,7 +387,9 @@ impl<M> World<M> {
     pub fn block(&self, links: &[Links], blocking: Blocking) -> PartitionId {
         let state = &mut *self.kernel().state.borrow_mut();
         state.digest.event(DigestEventKind::Partition, [state.now.0, content_hash(links), blocking as u64]);
-        state.trace(|_| format!("block {}", crate::fault::cut::Cut { links: links.to_vec(), blocking }));
+        state.trace(|_, line| {
+            write!(line, "block {}", crate::fault::cut::Cut { links: links.to_vec(), blocking })
+        });
         state.block(links.to_vec(), blocking)
     }
 
@@ -405,7 +408,7 @@ impl<M> World<M> {
         let state = &mut *self.kernel().state.borrow_mut();
         state.unblock(partition);
         state.digest.event(DigestEventKind::Heal, [state.now.0]);
-        state.trace(|_| "heal".to_owned());
+        state.trace(|_, line| line.write_str("heal"));
     }
 
     /// How many bytes are queued on a link with limited bandwidth.
@@ -420,7 +423,7 @@ impl<M> World<M> {
         let state = &mut *self.kernel().state.borrow_mut();
         state.digest.event(DigestEventKind::Note, [state.now.0]);
         state.digest.words(words);
-        state.trace(|_| format!("note {}", text()));
+        state.trace(|_, line| write!(line, "note {}", text()));
     }
 
     /// Draws everything from another seed from now on. Timers that are armed with a range of delays get a new deadline
@@ -439,7 +442,7 @@ impl<M> World<M> {
     where
         M: Display,
     {
-        *self.inner.format.borrow_mut() = M::to_string;
+        self.inner.format.set(|message, line| write!(line, "{message}"));
         self.kernel().state.borrow_mut().set_sink(sink);
     }
 

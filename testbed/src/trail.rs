@@ -54,9 +54,8 @@ impl Default for TraceHasher {
 
 impl TraceHasher {
     fn line(&mut self, line: &str) {
-        for byte in line.bytes().chain([b'\n']) {
-            self.hash = (self.hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        }
+        let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
+        self.hash = mix(line.bytes().fold(self.hash, mix), b'\n');
         self.lines += 1;
         if !self.lines.is_multiple_of(self.stride) {
             return;

@@ -1,7 +1,7 @@
 //! Detects nondeterminism by repeating a run. A difference means that the program depends on more than the seed.
 
 use std::cell::RefCell;
-use std::fmt;
+use std::fmt::{self, Write as _};
 use std::rc::Rc;
 
 use run::{RunContext, RunSpec};
@@ -46,9 +46,11 @@ pub(crate) fn watched<T>(spec: &RunSpec, run: impl FnOnce(RunContext) -> T) -> T
     let mut context = RunContext::tracing(Some(Box::new(|_| ())));
     context.recorder = recorder.clone();
     let result = run(context);
+    let mut line = String::new();
     for event in recorder.take().events {
         if let What::Send { text, .. } | What::Write(text) = event.what {
-            drop(format!("{text:#}"));
+            line.clear();
+            write!(line, "{text:#}").expect("a Display implementation should not fail");
         }
     }
     result

@@ -118,7 +118,7 @@ pub struct WorldSettings {
     /// Whether tokio's runtime delivers the messages of a millisecond as one batch. That changes the order of its tasks.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub message_batches: bool,
-    /// How much longer the sleeps of a command's polling thread may last, while no other thread is blocked in a call.
+    /// How much longer the sleeps of a command's polling thread may last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub poll_slack: Option<Duration>,
 }

@@ -1,5 +1,6 @@
 //! Disk requests in flight: their completion, and rescheduling under faults.
 
+use std::fmt::Write as _;
 use std::pin::Pin;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
@@ -66,7 +67,7 @@ impl KernelState {
         }
         self.stats.events += 1;
         self.digest.event(DigestEventKind::DiskDone, [self.now.0, self.code(node), number]);
-        self.trace(|state| format!("done {} disk request {number}", state.address(node)));
+        self.trace(|state, line| write!(line, "done {} disk request {number}", state.address(node)));
         self.show(|state| Sight::DiskDone(state.address(node)));
         if self.gates.any() && self.gates.is_shut(node, self.now) {
             match waker {
@@ -128,7 +129,7 @@ impl KernelState {
             .collect();
         for (ticket, due, number) in moved {
             self.request_is_due(due, 0, ticket);
-            self.trace(|_| format!("disk {node} request {number}, now until {due}"));
+            self.trace(|_, line| write!(line, "disk {node} request {number}, now until {due}"));
         }
         changed
     }

@@ -1,6 +1,6 @@
 //! A file that vanishes, as after a repair of the file system or an operator's clean-up.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
 use std::rc::Rc;
 
 use contract::NodeId;
@@ -37,7 +37,7 @@ impl LostFile {
         world.crash(self.node);
         let state = &mut *world.kernel().state.borrow_mut();
         if let Some(path) = state.disks[self.node.slot()].lose_file() {
-            state.trace(|_| format!("{} loses /{path}", self.node));
+            state.trace(|_, line| write!(line, "{} loses /{path}", self.node));
             state.show(|_| Sight::DiskTrouble { node: self.node.into(), what: "loses", path: &path });
         }
         Injected::Crash(self.node)

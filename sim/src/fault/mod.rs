@@ -42,7 +42,7 @@ pub(crate) mod throttle;
 pub(crate) mod wipe;
 
 use std::collections::BTreeMap;
-use std::fmt;
+use std::fmt::{self, Write as _};
 
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
@@ -334,7 +334,7 @@ impl ActiveFaults {
 impl KernelState {
     fn fault_event(&mut self, what: u64, text: impl FnOnce() -> String) {
         self.digest.event(DigestEventKind::Fault, [self.now.0, what]);
-        self.trace(|_| format!("fault {}", text()));
+        self.trace(|_, line| write!(line, "fault {}", text()));
     }
 
     pub(crate) fn block(&mut self, links: Vec<Links>, blocking: Blocking) -> PartitionId {
@@ -423,7 +423,7 @@ impl<M> World<M> {
         let mut state = self.kernel().state.borrow_mut();
         let (undo, now) = (state.faults.in_force.remove(&number)?, state.now);
         state.digest.event(DigestEventKind::FaultEnds, [now.0, number]);
-        state.trace(|_| format!("fault {number} ends"));
+        state.trace(|_, line| write!(line, "fault {number} ends"));
         match undo {
             UndoAction::RemoveDisturbance(id) => state.network.remove_disturbance(id),
             UndoAction::Swizzle(number) => state.end_swizzle(number),

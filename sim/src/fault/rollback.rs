@@ -1,6 +1,6 @@
 //! A disk that goes back in time, as when an operator restores a backup or a virtual machine's snapshot.
 
-use std::fmt;
+use std::fmt::{self, Write as _};
 
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
@@ -44,7 +44,7 @@ impl<M> World<M> {
         // The disk of a killed process still completes its requests, which refer to the present files.
         if !state.endpoints[node.slot()].powered {
             state.disks[node.slot()].tree = backup.tree;
-            state.trace(|_| format!("restore {node}"));
+            state.trace(|_, line| write!(line, "restore {node}"));
         }
         // A node that was down belongs to another fault, which restarts it.
         was_up.then(|| state.restart(node)).map(|()| node)

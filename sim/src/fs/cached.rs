@@ -1,5 +1,6 @@
 //! The reads and writes of a node whose [page cache](crate::disk::page_cache) has a limit.
 
+use std::fmt::Write as _;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -67,9 +68,9 @@ impl SimFile {
         self.fs.with(|state, node| {
             let words = [state.now.0, state.code(node as u32), self.id(), *offset, bytes_hash(data)];
             state.digest.event(DigestEventKind::DiskRequest, words);
-            state.trace(|state| {
+            state.trace(|state, line| {
                 let node = state.address(node as u32);
-                format!("disk {node} caches {} at {offset}, {} bytes", self.path, data.len())
+                write!(line, "disk {node} caches {} at {offset}, {} bytes", self.path, data.len())
             });
             state.disks[node].complete(write);
         });

@@ -1,0 +1,43 @@
+//! Builds the lines of a trace. All share one buffer, and lines of one moment share the text of their time.
+
+use std::fmt::{self, Write as _};
+
+use contract::Time;
+
+/// Where a trace goes, line by line.
+pub(crate) type TraceSink = Box<dyn FnMut(&str)>;
+
+pub(crate) struct TraceWriter {
+    sink: TraceSink,
+    line: String,
+    /// The time with which `line` begins, and the length of its text.
+    prefix: Option<(Time, usize)>,
+}
+
+impl TraceWriter {
+    pub(crate) fn new(sink: TraceSink) -> Self {
+        Self { sink, line: String::new(), prefix: None }
+    }
+
+    /// Passes on a line with the time, and then whatever `text` appends.
+    #[cold]
+    #[inline(never)]
+    pub(crate) fn write(&mut self, now: Time, text: impl FnOnce(&mut String) -> fmt::Result) {
+        self.begin(now)
+            .and_then(|()| text(&mut self.line))
+            .expect("a Display implementation should not fail");
+        (self.sink)(&self.line);
+    }
+
+    fn begin(&mut self, now: Time) -> fmt::Result {
+        match self.prefix {
+            Some((time, len)) if time == now => self.line.truncate(len),
+            _ => {
+                self.line.clear();
+                write!(self.line, "{now} ")?;
+                self.prefix = Some((now, self.line.len()));
+            }
+        }
+        Ok(())
+    }
+}
