@@ -53,8 +53,14 @@ pub(crate) fn is_settled(spec: &RunSpec, records: &Records, system: &impl System
 
 /// The time from which a run may end if it [has recovered](has_recovered), or [`Time::FAR`].
 pub(crate) fn earliest_end(spec: &RunSpec) -> Time {
-    // Maelstrom's final reads, SQL's last checks and a scheduler's repairs need the whole tail.
-    let may_end = spec.maelstrom_workload().is_none() && spec.sql.is_none() && spec.placement.is_none();
+    // Maelstrom's final reads, SQL's last checks, and a scheduler's repairs and balancing need the whole tail.
+    let balances = spec
+        .transactions
+        .as_ref()
+        .and_then(|store| store.balance_every)
+        .is_some_and(|every| Time::ZERO + every < spec.until);
+    let may_end =
+        spec.maelstrom_workload().is_none() && spec.sql.is_none() && spec.placement.is_none() && !balances;
     let Some(tail) = spec.recovery.ends_after.filter(|_| may_end) else { return Time::FAR };
     // Each window of an expectation must begin. Only one that lasts to the end may be cut short.
     let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);
