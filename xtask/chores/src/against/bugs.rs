@@ -85,18 +85,25 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize, seconds: u64, only: 
 }
 
 fn summary(bugs: &[BugTimes]) -> String {
-    let found = Vec::from_iter(bugs.iter().filter(|bug| bug.old.has_find));
-    let [old, new] = [|bug: &&BugTimes| bug.old.mean(), |bug: &&BugTimes| bug.new.mean()]
-        .map(|mean| geometric_mean(found.iter().map(mean)));
+    let means = |finder: &str, is_found: fn(&&BugTimes) -> bool| {
+        let found = Vec::from_iter(bugs.iter().filter(is_found));
+        let [old, new] = [|bug: &&BugTimes| bug.old.mean(), |bug: &&BugTimes| bug.new.mean()]
+            .map(|mean| geometric_mean(found.iter().map(mean)));
+        format!(
+            "{} bugs that {finder} finds: {new:.2} s against {old:.2} s, ratio {:.2}",
+            found.len(),
+            new / old
+        )
+    };
     let names = |is_listed: fn(&&BugTimes) -> bool| {
         let mut names = Vec::from_iter(bugs.iter().filter(is_listed).map(|bug| bug.bug.as_str()));
         names.sort_unstable();
         if names.is_empty() { "none".to_owned() } else { names.join(", ") }
     };
     format!(
-        "{} bugs that the other commit finds: {new:.2} s against {old:.2} s, ratio {:.2}\nlost: {}\ngained: {}",
-        found.len(),
-        new / old,
+        "{}\n{}\nlost: {}\ngained: {}",
+        means("either commit", |bug| bug.old.has_find || bug.new.has_find),
+        means("the other commit", |bug| bug.old.has_find),
         names(|bug| bug.old.has_find && !bug.new.has_find),
         names(|bug| !bug.old.has_find && bug.new.has_find),
     )
@@ -107,7 +114,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lost_bug_counts_with_the_limit_and_gained_bug_does_not_count() {
+    fn miss_counts_with_the_limit_and_gained_bug_counts_in_one_mean() {
         let times = |sweeps: Vec<Option<f64>>| {
             let mut times = SearchTimes::default();
             sweeps.into_iter().for_each(|found_after| times.add(found_after, 60));
@@ -122,7 +129,8 @@ mod tests {
         .map(|(bug, old, new)| BugTimes { bug: bug.to_owned(), old: times(old), new: times(new) });
         assert_eq!(
             summary(&bugs),
-            "2 bugs that the other commit finds: 6.00 s against 8.00 s, ratio 0.75\nlost: lost\ngained: gained"
+            "3 bugs that either commit finds: 1.53 s against 15.66 s, ratio 0.10\n\
+             2 bugs that the other commit finds: 6.00 s against 8.00 s, ratio 0.75\nlost: lost\ngained: gained"
         );
     }
 }
