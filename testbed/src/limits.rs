@@ -6,6 +6,7 @@
 mod nesting;
 
 use std::fmt::Write as _;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use crate::plan::{Draw, Predicate};
@@ -112,10 +113,13 @@ pub(crate) fn exceeded(field: &str, amount: Quantity) -> Option<&'static Limit> 
     let is_in = |limit: &&Limit| {
         field.strip_prefix(limit.field).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
     };
-    let same_kind =
-        |limit: &&Limit| std::mem::discriminant(&limit.amount()) == std::mem::discriminant(&amount);
-    let limit = LIMITS.iter().find(is_in).or_else(|| OTHERS.iter().find(same_kind))?;
-    amount.exceeds(limit.amount()).then_some(limit)
+    // Each number of a scenario asks, so these texts are parsed only once.
+    static OTHER_AMOUNTS: LazyLock<Vec<Quantity>> =
+        LazyLock::new(|| OTHERS.iter().map(Limit::amount).collect());
+    match LIMITS.iter().find(is_in) {
+        Some(limit) => amount.exceeds(limit.amount()).then_some(limit),
+        None => OTHER_AMOUNTS.iter().position(|most| amount.exceeds(*most)).map(|index| &OTHERS[index]),
+    }
 }
 
 /// The factors of the combined limits, each at its maximum.

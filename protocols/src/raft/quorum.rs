@@ -8,8 +8,15 @@ use smallvec::SmallVec;
 /// The highest value that a quorum has reached. A joint membership needs a quorum of each set of voters.
 pub(super) fn quorum_value<T: Copy + Ord>(membership: &Membership, reached: impl Fn(NodeId) -> T) -> T {
     let by_majority = |voters: &BTreeSet<NodeId>| {
-        let mut values: SmallVec<[T; 8]> = voters.iter().map(|voter| reached(*voter)).collect();
-        values.sort_unstable();
+        let mut values = SmallVec::<[T; 8]>::new();
+        for voter in voters {
+            // Insert in order. `min` and `max` need no branch, which the processor would mispredict.
+            let mut carried = reached(*voter);
+            for value in &mut values {
+                (*value, carried) = (carried.min(*value), carried.max(*value));
+            }
+            values.push(carried);
+        }
         // Take the lower median: it is the highest value that a majority of the voters has reached.
         values.get(values.len().saturating_sub(1) / 2).copied()
     };

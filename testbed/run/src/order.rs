@@ -62,7 +62,8 @@ impl OperationOrder {
     /// Returns the operations in order.
     pub(crate) fn operations(&self, records: &Records) -> Vec<OpId> {
         let mut positions = self.positions.clone();
-        positions.sort_unstable();
+        // They are nearly sorted, and the stable sort merges such runs.
+        positions.sort();
         let known = positions.iter().filter_map(|(_, _, client, seq)| records.operation(*client, *seq));
         let (mut order, mut times) = (Vec::from_iter(known), vec![0_u32; records.history.operations()]);
         order.iter().for_each(|operation| times[operation.0 as usize] += 1);

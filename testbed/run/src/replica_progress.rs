@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use contract::{Batch, Change, Family, Index, NodeId, Time};
 
+use crate::hash::KeyMap;
+
 #[derive(Default)]
 pub(crate) struct GroupProgress {
     /// The highest index that any node has applied.
     pub(crate) applied: Index,
-    /// The size of each value at that index.
-    sizes: BTreeMap<Family, BTreeMap<Vec<u8>, usize>>,
+    /// The size of each value at that index, by family and key.
+    sizes: Vec<KeyMap<usize>>,
     /// The sum of those sizes, and of their keys.
     pub(crate) live_bytes: usize,
     /// The restarted nodes that are still behind, each with the time of its restart and the index to reach.
@@ -30,13 +32,12 @@ impl GroupProgress {
             match change {
                 Change::Put { family, key, value } => self.put(*family, key, value.len()),
                 Change::Delete { family, key } => {
-                    let size = self.sizes.entry(*family).or_default().remove(key);
+                    let size = self.sizes_of(*family).remove(key);
                     self.live_bytes -= size.map_or(0, |size| key.len() + size);
                 }
                 Change::DeleteRange { family, from, to } => {
                     let is_within = |key: &Vec<u8>| key >= from && to.as_ref().is_none_or(|to| key < to);
-                    let removed =
-                        self.sizes.entry(*family).or_default().extract_if(.., |key, _| is_within(key));
+                    let removed = self.sizes_of(*family).extract_if(|key, _| is_within(key));
                     self.live_bytes -= removed.map(|(key, size)| key.len() + size).sum::<usize>();
                 }
             }
@@ -44,14 +45,22 @@ impl GroupProgress {
     }
 
     #[inline]
+    fn sizes_of(&mut self, family: Family) -> &mut KeyMap<usize> {
+        let index = usize::from(family.0);
+        if self.sizes.len() <= index {
+            self.sizes.resize_with(index + 1, KeyMap::default);
+        }
+        &mut self.sizes[index]
+    }
+
+    #[inline]
     fn put(&mut self, family: Family, key: &[u8], size: usize) {
-        let sizes = self.sizes.entry(family).or_default();
         self.live_bytes += size;
-        if let Some(old) = sizes.get_mut(key) {
+        if let Some(old) = self.sizes_of(family).get_mut(key) {
             self.live_bytes -= std::mem::replace(old, size);
         } else {
             self.live_bytes += key.len();
-            sizes.insert(key.to_vec(), size);
+            self.sizes_of(family).insert(key.to_vec(), size);
         }
     }
 

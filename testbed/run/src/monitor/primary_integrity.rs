@@ -17,13 +17,13 @@ pub(super) struct PrimaryIntegrityMonitor {
     logs: Vec<LogTerms>,
     /// The last entry reported as committed, by the term of the reporting node.
     committed: BTreeMap<Epoch, Mark>,
-    /// The leaders that have written an entry of their term.
-    leading: BTreeMap<NodeId, Epoch>,
+    /// Per node: its term, if it leads and has written an entry of that term.
+    leading: Vec<Option<Epoch>>,
 }
 
 impl PrimaryIntegrityMonitor {
     pub(super) fn new(nodes: usize) -> Self {
-        Self { logs: vec![LogTerms::empty(); nodes], committed: BTreeMap::new(), leading: BTreeMap::new() }
+        Self { logs: vec![LogTerms::empty(); nodes], committed: BTreeMap::new(), leading: vec![None; nodes] }
     }
 
     fn require_entry(&self, leader: NodeId, epoch: Epoch, mark: Mark) -> Result<(), Broken> {
@@ -44,9 +44,9 @@ impl PrimaryIntegrityMonitor {
         }
         let Some(entry) = record.entry() else { return Ok(()) };
         let first_write_epoch =
-            leads.filter(|epoch| *epoch == entry.mark.epoch && !self.leading.contains_key(&node));
+            leads.filter(|epoch| *epoch == entry.mark.epoch && self.leading[node.slot()].is_none());
         if let Some(epoch) = first_write_epoch {
-            self.leading.insert(node, epoch);
+            self.leading[node.slot()] = Some(epoch);
             if let Some(mark) = self.committed.range(..epoch).map(|(_, mark)| mark).max() {
                 self.require_entry(node, epoch, *mark)?;
             }
@@ -65,14 +65,16 @@ impl PrimaryIntegrityMonitor {
             return Ok(());
         }
         *known = mark;
-        let later = self.leading.iter().filter(|(_, epoch)| **epoch > within);
-        later.into_iter().try_for_each(|(leader, epoch)| self.require_entry(*leader, *epoch, mark))
+        let leaders =
+            (1..).map(NodeId).zip(&self.leading).filter_map(|(node, epoch)| Some((node, (*epoch)?)));
+        let mut later = leaders.filter(|(_, epoch)| *epoch > within);
+        later.try_for_each(|(leader, epoch)| self.require_entry(leader, epoch, mark))
     }
 }
 
 impl<R: Replica> Monitor<R> for PrimaryIntegrityMonitor {
     fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
-        self.leading.remove(&node);
+        self.leading[node.slot()] = None;
         self.logs[node.slot()] = LogTerms::before(records);
         records.iter().try_for_each(|record| self.wrote(node, record, None))
     }
@@ -85,8 +87,8 @@ impl<R: Replica> Monitor<R> for PrimaryIntegrityMonitor {
         effects: &[Effect<R>],
     ) -> Result<(), Broken> {
         let leads = (after.role == Role::Leader).then_some(after.epoch);
-        if self.leading.get(&node).copied() != leads {
-            self.leading.remove(&node);
+        if self.leading[node.slot()] != leads {
+            self.leading[node.slot()] = None;
         }
         for effect in effects {
             match effect {

@@ -4,19 +4,19 @@
 //! the same changes. Every snapshot must have the hash of its index. The monitor reads no disk, since that would change
 //! the run. So a wrong state shows once an entry or a snapshot reads it.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 
 use contract::{Batch, Change, Entry, Family, Index, NodeId, Replica};
 
 use super::{Broken, Monitor};
-use crate::hash::{self, mix, mix_bytes};
+use crate::hash::{self, KeyMap, mix, mix_bytes};
 
 /// How many of the latest indices are kept. A node that lags further is not compared.
 const KEPT: usize = 4096;
 
 pub(super) struct StatesEqualMonitor {
     /// The hash of each pair at the index `latest`, and the index that wrote it, by family and key.
-    pairs: Vec<BTreeMap<Vec<u8>, (u64, Index)>>,
+    pairs: Vec<KeyMap<(u64, Index)>>,
     latest: Index,
     /// The newest first.
     firsts: VecDeque<ExpectedHashes>,
@@ -70,7 +70,7 @@ impl StatesEqualMonitor {
     fn apply(&mut self, change: &Change, index: Index) -> u64 {
         let (Change::Put { family, .. } | Change::Delete { family, .. } | Change::DeleteRange { family, .. }) =
             change;
-        self.pairs.resize_with(self.pairs.len().max(usize::from(family.0) + 1), BTreeMap::new);
+        self.pairs.resize_with(self.pairs.len().max(usize::from(family.0) + 1), KeyMap::default);
         let pairs = &mut self.pairs[usize::from(family.0)];
         match change {
             Change::Put { key, .. } => {
@@ -80,7 +80,7 @@ impl StatesEqualMonitor {
             }
             Change::Delete { key, .. } => pairs.remove(key).map_or(0, |(old, _)| old),
             Change::DeleteRange { from, to, .. } => {
-                let gone = pairs.extract_if(from.clone().., |key, _| to.as_ref().is_none_or(|to| key < to));
+                let gone = pairs.extract_if(|key, _| key >= from && to.as_ref().is_none_or(|to| key < to));
                 gone.fold(0, |all, (_, (pair, _))| all ^ pair)
             }
         }
@@ -95,16 +95,17 @@ impl StatesEqualMonitor {
     ) -> Option<String> {
         (0..).map(Family).zip(families).zip(&self.pairs).find_map(|((family, held), known)| {
             // A key that was written since may rightly differ.
-            let mut settled = known.iter().filter(|(_, (_, written))| *written <= index);
+            let settled = known.iter().filter(|(_, (_, written))| *written <= index);
             let wrong =
-                settled.find_map(|(key, (hash, _))| match held.binary_search_by(|(it, _)| it.cmp(key)) {
+                settled.filter_map(|(key, (hash, _))| match held.binary_search_by(|(it, _)| it.cmp(key)) {
                     Ok(at) => {
                         (of_pair(family, key, &held[at].1) != *hash).then_some(("has another value for", key))
                     }
                     Err(_) => Some(("lacks", key)),
                 });
             let surplus = || held.iter().find(|(key, value)| of_pair(family, key, value) == difference);
-            let (what, key) = wrong.or_else(|| Some(("still has", &surplus()?.0)))?;
+            let (what, key) =
+                wrong.min_by_key(|(_, key)| *key).or_else(|| Some(("still has", &surplus()?.0)))?;
             Some(format!(": it {what} the key `{}`", key.escape_ascii()))
         })
     }

@@ -334,33 +334,34 @@ impl Nemesis {
             if self.quiet || is_gone {
                 continue;
             }
-            let faults = self.schedule.iter().filter_map(ScheduleEntry::fault);
-            let waiting = faults.filter(|fault| match &fault.trigger {
-                Trigger::At(_) => false,
-                Trigger::Nth(awaited) => *awaited == cause,
-                Trigger::When { condition, .. } => {
-                    *condition == cause.condition && system.now() >= self.branched_at
-                }
-            });
-            for fault in Vec::from_iter(waiting.cloned()) {
-                match &fault.trigger {
-                    Trigger::At(_) => unreachable!("timed faults were filtered out above"),
-                    Trigger::Nth(_) => {
-                        let draws = self.draws(&fault, 0);
-                        self.fire(&fault, Some(&cause), draws, system);
-                    }
-                    Trigger::When { probability, at_most, .. } => {
-                        let (chance, times) = *self.chances.entry(fault.id).or_default();
-                        let mut draws = self.draws(&fault, chance);
-                        let lucky = draws.random_bool(*probability);
-                        let fires = lucky && times < *at_most;
-                        self.chances.insert(fault.id, (chance + 1, times + u32::from(fires)));
-                        if fires {
-                            self.fire(&fault, Some(&cause), draws, system);
-                        }
-                    }
+            for index in 0..self.schedule.len() {
+                if let Some((fault, draws)) = self.take_chance(index, &cause, system) {
+                    self.fire(&fault, Some(&cause), draws, system);
                 }
             }
+        }
+    }
+
+    /// Returns the fault at an index of the schedule with its draws, if `cause` makes it fire.
+    fn take_chance(
+        &mut self,
+        index: usize,
+        cause: &Cause,
+        system: &dyn FaultTarget,
+    ) -> Option<(PlannedFault, ChaCha8Rng)> {
+        let fault = self.schedule[index].fault()?;
+        match &fault.trigger {
+            Trigger::Nth(awaited) if awaited == cause => Some((fault.clone(), self.draws(fault, 0))),
+            Trigger::When { condition, probability, at_most }
+                if *condition == cause.condition && system.now() >= self.branched_at =>
+            {
+                let (chance, times) = self.chances.get(&fault.id).copied().unwrap_or_default();
+                let mut draws = (times < *at_most).then(|| self.draws(fault, chance))?;
+                let fires = draws.random_bool(*probability);
+                self.chances.insert(fault.id, (chance + 1, times + u32::from(fires)));
+                fires.then(|| (fault.clone(), draws))
+            }
+            _ => None,
         }
     }
 

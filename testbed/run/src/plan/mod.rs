@@ -167,5 +167,8 @@ pub enum Core {
 /// The first hundred keys sort by their number: `k00`, `k01` …
 pub(crate) fn key_name(index: u32) -> Bytes {
     // Every operation names a key, and `format!` takes several times as long.
-    [if index < 10 { "k0" } else { "k" }, itoa::Buffer::new().format(index)].concat().as_str().into()
+    match u8::try_from(index) {
+        Ok(index @ ..100) => [b'k', b'0' + index / 10, b'0' + index % 10][..].into(),
+        _ => ["k", itoa::Buffer::new().format(index)].concat().as_str().into(),
+    }
 }

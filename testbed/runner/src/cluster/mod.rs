@@ -87,6 +87,13 @@ impl<R: Replica> ProtocolCluster<R> {
         }
     }
 
+    #[cold]
+    fn finding_of(&self, watch: &Watch<R>) -> Option<Finding> {
+        let mut finding = watch.finding()?;
+        finding.message.extend(self.input.clone());
+        Some(finding)
+    }
+
     /// The replica counters of all groups.
     fn seen(&self) -> Seen {
         self.watches
@@ -211,11 +218,9 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     fn finding(&self) -> Option<Finding> {
-        let mut finding = self.watches.all().iter().find(|watch| watch.has_finding())?.finding()?;
-        finding.message.extend(self.input.clone());
-        Some(finding)
+        self.finding_of(self.watches.all().iter().find(|watch| watch.has_finding())?)
     }
 
     fn measure(&self, sample: &mut Sample) {
