@@ -37,7 +37,6 @@ pub mod scenario;
 pub mod show;
 pub mod shrink;
 pub mod sweep;
-pub mod trail;
 pub mod twice;
 pub mod units;
 
@@ -48,7 +47,7 @@ pub use ::run::{
     TransactionHistory,
 };
 pub use ::run::{
-    commands, cost, measure, monitor, nemesis, plan, programs, report, spec, usual, watch, workload,
+    commands, cost, measure, monitor, nemesis, plan, programs, report, spec, trail, usual, watch, workload,
 };
 pub use compat::{client, run, run_plan as run, run_within};
 pub use contract::{Bug, Bugs, Control, Engine, EngineError, Seed, TornTail};

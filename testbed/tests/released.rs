@@ -28,6 +28,7 @@ use seedbed_testbed::report::{
     Verdict,
 };
 use seedbed_testbed::run::{Run, RunOptions, TraceSink};
+use seedbed_testbed::trail::{Parting, Recorder, Trail};
 use seedbed_testbed::watch::{Alert, Seen, Surroundings, Watch};
 use seedbed_testbed::workload::kv::KvClient;
 use seedbed_testbed::{NotRecorded, Recorded, TransactionCounts, TransactionHistory};

@@ -48,6 +48,7 @@ pub mod spec;
 pub mod sql;
 pub mod stability;
 mod system;
+pub mod trail;
 pub mod usual;
 pub mod watch;
 mod words;

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::run::TraceSink;
+use crate::TraceSink;
 
 /// The most marks that are kept.
 const MARKS_MAX: usize = 4096;
