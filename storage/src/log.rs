@@ -338,7 +338,7 @@ impl<'a> Iterator for LogReader<'a> {
 
 fn trailing_zeros(bytes: &[u8]) -> usize {
     let mut rest = bytes;
-    for zeros in [&[0; 512][..], &[0; 64], &[0; 8], &[0]] {
+    for zeros in [&[0; 4096][..], &[0; 512], &[0; 64], &[0; 8], &[0]] {
         while let Some(shorter) = rest.strip_suffix(zeros) {
             rest = shorter;
         }

@@ -8,7 +8,7 @@ use std::rc::Rc;
 
 use contract::{Bug, EngineError, Fs, Order};
 
-use super::compaction::{CompactionChoice, pick};
+use super::compaction::CompactionChoice;
 use super::manifest::{self, Manifest, ManifestEdit};
 use super::merge::MergeCursor;
 use super::ranges::RangeSet;
@@ -266,7 +266,7 @@ impl<F: Fs> Lsm<F> {
             state.flushed <= state.seq,
             "the flushed sequence number must not exceed the last applied one"
         );
-        state.choice = pick(&version.metas(), &self.0.options);
+        state.choice = version.due_compaction(&self.0.options);
         state.version = Rc::new(version);
     }
 

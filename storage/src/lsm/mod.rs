@@ -279,7 +279,7 @@ impl<F: Fs> Lsm<F> {
     pub fn level_bytes(&self) -> Vec<u64> {
         let state = self.0.state.borrow();
         let bytes = |level: &Vec<Rc<Table<F>>>| level.iter().map(|table| table.meta.bytes).sum();
-        state.version.levels().iter().map(bytes).collect()
+        (0..version::LEVELS).map(|level| state.version.levels().get(level).map_or(0, bytes)).collect()
     }
 
     /// Makes a writer run overdue maintenance, which bounds memory and read amplification.

@@ -9,7 +9,6 @@ use contract::{EngineError, Fs, TornTail};
 use futures::lock::Mutex;
 
 use super::cache::BlockCache;
-use super::compaction::pick;
 use super::counters::StatsCounters;
 use super::maintain::MaintenanceState;
 use super::manifest::{self, Manifest, ManifestEdit};
@@ -113,7 +112,7 @@ pub(super) async fn open<F: Fs>(fs: &F, dir: &str, options: LsmOptions) -> Resul
         flushed: edit.flushed,
         active: MemtableWithLog::new(dir, log_number),
         full: Vec::new(),
-        choice: pick(&version.metas(), &options),
+        choice: version.due_compaction(&options),
         version: Rc::new(version),
         obsolete: Vec::new(),
         next_file,

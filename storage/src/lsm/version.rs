@@ -11,13 +11,16 @@ use std::rc::Rc;
 use contract::cold::ColdSort as _;
 use contract::{EngineError, Fs};
 
+use super::LsmOptions;
 use super::cache::BlockCache;
-use super::table::{Table, TableMeta, filter_hash};
+use super::compaction::{self, CompactionChoice};
+use super::table::{Table, filter_hash};
 
 /// The number of levels: enough for the runs of a tiered store with a fanout of ten and ten million memtables.
 pub(super) const LEVELS: usize = 64;
 
 pub(super) struct TableSet<F: Fs> {
+    /// Down to the deepest level that has had a table.
     levels: Vec<Vec<Rc<Table<F>>>>,
     /// The runs that a read searches, newest first: each table of level 0, then each non-empty deeper level.
     runs: Vec<Rc<SortedRun<F>>>,
@@ -59,11 +62,14 @@ pub(super) struct TableSetChange<F: Fs> {
 
 impl<F: Fs> TableSet<F> {
     pub(super) fn empty() -> Self {
-        Self { levels: (0..LEVELS).map(|_| Vec::new()).collect(), runs: Vec::new() }
+        Self { levels: vec![Vec::new()], runs: Vec::new() }
     }
 
     pub(super) fn with(&self, change: &TableSetChange<F>) -> Self {
-        let (mut levels, mut before) = (Self::empty().levels, 0);
+        let (mut levels, mut before) = (Vec::new(), 0);
+        let depth = change.added.iter().map(|(level, _)| level + 1).fold(self.levels.len(), usize::max);
+        assert!(depth <= LEVELS, "the table's level is out of range");
+        levels.resize_with(depth, Vec::new);
         for (level, table) in self.tables() {
             before += 1;
             if !change.removed.contains(&table.meta.number) {
@@ -73,12 +79,11 @@ impl<F: Fs> TableSet<F> {
         let after: usize = levels.iter().map(Vec::len).sum();
         assert_eq!(before - after, change.removed.len(), "every removed table must exist");
         for (level, table) in &change.added {
-            assert!(*level < LEVELS, "the table's level is out of range");
             assert!(table.meta.smallest < table.meta.end, "a key range must start before its end");
             levels[*level].push(Rc::clone(table));
         }
         levels[0].cold_sort_by_key(|table| table.meta.number);
-        for level in &mut levels[1..] {
+        for level in levels[1..].iter_mut().filter(|level| level.len() > 1) {
             level.cold_sort_by(|a, b| a.meta.smallest.cmp(&b.meta.smallest));
         }
         let single = levels[0].iter().rev().map(|table| vec![Rc::clone(table)]);
@@ -121,8 +126,15 @@ impl<F: Fs> TableSet<F> {
         self.levels.iter().enumerate().flat_map(|(level, tables)| tables.iter().map(move |t| (level, t)))
     }
 
-    pub(super) fn metas(&self) -> Vec<Vec<&TableMeta>> {
-        self.levels.iter().map(|level| level.iter().map(|table| &table.meta).collect()).collect()
+    /// The compaction that is due, if any.
+    pub(super) fn due_compaction(&self, options: &LsmOptions) -> Option<CompactionChoice> {
+        let metas = |level: usize| {
+            self.levels
+                .get(level)
+                .map_or(Vec::new(), |tables| tables.iter().map(|table| &table.meta).collect())
+        };
+        let depth = self.levels.len().max(compaction::levels_needed(options));
+        compaction::pick(&Vec::from_iter((0..depth).map(metas)), options)
     }
 
     /// The tables of these numbers, in the order of `numbers`.

@@ -15,7 +15,7 @@ use crate::lsm::LsmOptions;
 use crate::lsm::table::TableMeta;
 
 /// The deepest level, unless there is something below it: a store that was tiered has runs there.
-const DEEPEST: usize = 6;
+pub(super) const DEEPEST: usize = 6;
 
 /// How much each level may hold; level 0 and the deepest level have no bound.
 struct LevelSizeLimits {
