@@ -55,7 +55,7 @@ impl<M: Clone + Hash + WireSize> WorldInner<M> {
         };
         let words = [state.now.0, state.pair(from, to.endpoint), hash, fate];
         state.digest.event(DigestEventKind::Send, words);
-        state.trace(|state, line| {
+        state.trace_content(|state, line| {
             let (from, to) = (state.address(from), state.address(to.endpoint));
             match outcome.fate {
                 MessageFate::Arrives => write!(line, "send {from} > {to} arrives {arrival}: ")?,

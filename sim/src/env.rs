@@ -76,7 +76,7 @@ impl<M> SimEnv<M> {
         let state = &mut *self.inner.kernel.state.borrow_mut();
         state.digest.event(DigestEventKind::Note, [state.now.0]);
         state.digest.words(words);
-        state.trace(|state, line| write!(line, "{} {}", state.address(self.owner.endpoint), text()));
+        state.trace_content(|state, line| write!(line, "{} {}", state.address(self.owner.endpoint), text()));
     }
 
     /// The world's time, which no clock fault affects.

@@ -138,6 +138,7 @@ pub(crate) struct KernelState {
     /// The endpoint whose task runs, or whose event is being dispatched.
     pub(crate) acting: Option<u32>,
     trace: Option<RefCell<TraceWriter>>,
+    pub(crate) traces_all: bool,
     pub(crate) tap: Option<Tap>,
     pub(crate) flush_alarm: Option<FlushCallback>,
 }
@@ -186,6 +187,7 @@ impl Kernel {
             stats: WorldStats::default(),
             acting: None,
             trace: None,
+            traces_all: false,
             tap: None,
             flush_alarm: None,
             endpoints,
@@ -321,11 +323,20 @@ impl KernelState {
 
     pub(crate) fn set_sink(&mut self, sink: TraceSink) {
         self.trace = Some(TraceWriter::new(sink).into());
+        self.traces_all = true;
     }
 
     /// Writes a line into the trace, if tracing is on.
     #[inline]
     pub(crate) fn trace(&self, text: impl FnOnce(&Self, &mut String) -> fmt::Result) {
+        if self.traces_all {
+            self.trace_content(text);
+        }
+    }
+
+    /// Writes a line that [`World::trace_only_content`](crate::World::trace_only_content) keeps.
+    #[inline]
+    pub(crate) fn trace_content(&self, text: impl FnOnce(&Self, &mut String) -> fmt::Result) {
         if let Some(trace) = &self.trace {
             trace.borrow_mut().write(self.now, |line| text(self, line));
         }

@@ -291,7 +291,7 @@ impl<M> WorldInner<M> {
             return None;
         }
         state.digest.event(DigestEventKind::Deliver, [state.now.0, state.direction(direction), hash]);
-        state.trace(|_, line| {
+        state.trace_content(|_, line| {
             write!(line, "deliver {to_address} < {from_address} {epoch}#{number}: ")?;
             self.format.get()(&message, line)
         });

@@ -423,7 +423,7 @@ impl<M> World<M> {
         let state = &mut *self.kernel().state.borrow_mut();
         state.digest.event(DigestEventKind::Note, [state.now.0]);
         state.digest.words(words);
-        state.trace(|_, line| write!(line, "note {}", text()));
+        state.trace_content(|_, line| write!(line, "note {}", text()));
     }
 
     /// Draws everything from another seed from now on. Timers that are armed with a range of delays get a new deadline
@@ -444,6 +444,11 @@ impl<M> World<M> {
     {
         self.inner.format.set(|message, line| write!(line, "{message}"));
         self.kernel().state.borrow_mut().set_sink(sink);
+    }
+
+    /// Limits the trace to notes, and to one line for each message. Only those lines run the caller's formatting code.
+    pub fn trace_only_content(&self) {
+        self.kernel().state.borrow_mut().traces_all = false;
     }
 
     /// The counters so far.

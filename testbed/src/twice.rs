@@ -31,7 +31,7 @@ pub(crate) fn is_due_at(index: u64, is_violation: bool) -> bool {
 
 /// Whether a sweep of so many seeds [watches](watched) its repeat at this index.
 ///
-/// That takes as long as three runs. So a long sweep begins with its second repeat, and reaches an early failure sooner.
+/// That takes as long as two runs. So a long sweep begins with its second repeat, and reaches an early failure sooner.
 pub(crate) fn is_watched_at(index: u64, seeds: u64) -> bool {
     let first = u64::from(seeds > EVERY);
     index.is_multiple_of(EVERY) && (first..first + WATCHED_REPEATS).contains(&(index / EVERY))
@@ -44,6 +44,8 @@ pub(crate) fn watched<T>(spec: &RunSpec, run: impl FnOnce(RunContext) -> T) -> T
     let keep = Keep { events: WATCHED_EVENTS, ..Keep::default() };
     let recorder = Recorder::new(Timeline::new(&spec.system.name, spec.world.nodes, keep));
     let mut context = RunContext::tracing(Some(Box::new(|_| ())));
+    // The other lines only read the simulator's own state.
+    context.traces_only_content = true;
     context.recorder = recorder.clone();
     let result = run(context);
     let mut line = String::new();

@@ -24,6 +24,8 @@ pub type TraceSink = Box<dyn FnMut(&str)>;
 pub struct RunContext {
     /// Gets one line for each event.
     pub trace: Option<TraceSink>,
+    /// Whether the trace has [only messages and notes](sim::World::trace_only_content).
+    pub traces_only_content: bool,
     /// Records the timeline. Keep a clone, and take the timeline from it after the run.
     pub recorder: Recorder,
     /// Collects the abstract states that the run reaches. Keep a clone, and take the visits from it after the run.

@@ -85,12 +85,24 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         operators: u16,
         running: fn() -> Option<Address>,
     ) -> Self {
-        let RunContext { trace, recorder, coverage, keep_history, keep_disks, cores: _, reached } = context;
+        let RunContext {
+            trace,
+            traces_only_content,
+            recorder,
+            coverage,
+            keep_history,
+            keep_disks,
+            cores: _,
+            reached,
+        } = context;
         let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
         let world = World::with_settings(&config, &spec.settings);
         let is_traced = trace.is_some();
         if let Some(trace) = trace {
             world.set_trace(trace);
+        }
+        if traces_only_content {
+            world.trace_only_content();
         }
         observe::begin(&recorder, &world, running);
         let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, &recorder)));
