@@ -16,7 +16,12 @@ pub(crate) fn mix_bytes(hash: u64, bytes: &[u8]) -> u64 {
     let (words, rest) = bytes.as_chunks::<8>();
     let hash =
         words.iter().fold(mix(hash, bytes.len() as u64), |hash, word| mix(hash, u64::from_le_bytes(*word)));
-    mix(hash, rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)))
+    let rest = match bytes.last_chunk() {
+        // One load replaces a loop whose length the processor cannot predict.
+        Some(last) => u64::from_be_bytes(*last) & !(u64::MAX << (8 * rest.len())),
+        None => rest.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)),
+    };
+    mix(hash, rest)
 }
 
 #[inline]

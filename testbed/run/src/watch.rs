@@ -19,7 +19,7 @@ use crate::audit::{self, Audit};
 pub use crate::counts::Seen;
 use crate::coverage::{Coverage, GroupCoverage};
 use crate::losses::LostWriteDetector;
-use crate::monitor::{self, Monitor};
+use crate::monitor::{self, Monitor, MonitorSet};
 use crate::observe;
 use crate::order::{OperationOrder, RequestOf};
 use crate::placement::{self, PlacementMonitor};
@@ -43,8 +43,7 @@ const UNSEEN: View = View {
 };
 
 struct GroupMonitoringState<R: Replica> {
-    /// By name.
-    monitors: Vec<(String, Box<dyn Monitor<R>>)>,
+    monitors: MonitorSet,
     stability: StabilityMonitor,
     finding: Option<Finding>,
     seen: Seen,
@@ -108,13 +107,8 @@ impl<R: Replica> Watch<R> {
         records: Rc<RefCell<Records>>,
         world: Surroundings,
     ) -> Self {
-        // Skip monitors that do not apply to the protocol's kind of log (Raft-style chain or Paxos-style slots).
-        let names: BTreeSet<&String> = monitors.iter().collect();
-        let monitors = names
-            .into_iter()
-            .filter_map(|name| Some((name.clone(), monitor::with_log_shape(log, name, nodes)?)));
         let state = GroupMonitoringState {
-            monitors: monitors.collect(),
+            monitors: MonitorSet::new(monitors, log, nodes),
             stability: StabilityMonitor::default(),
             finding: None,
             seen: Seen::default(),
@@ -401,11 +395,7 @@ impl<R: Replica> Watch<R> {
 
     fn check_monitors(&self, check: impl Fn(&mut dyn Monitor<R>) -> Result<(), monitor::Broken>) {
         let state = &mut *self.state.borrow_mut();
-        for (name, monitor) in &mut state.monitors {
-            if let Err(message) = check(monitor.as_mut()) {
-                self.report_violation(&mut state.finding, name, message);
-            }
-        }
+        state.monitors.check(check, |name, message| self.report_violation(&mut state.finding, name, message));
     }
 
     #[cold]
@@ -464,7 +454,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
         }
         let elected =
             after.role == Role::Leader && (before.role != Role::Leader || before.epoch != after.epoch);
-        if elected || before.role == Role::Leader {
+        if elected || before.role == Role::Leader && after.role != Role::Leader {
             self.count_leadership(node, after, elected);
         }
         if self.awaited.is_empty() {
@@ -498,11 +488,10 @@ impl<R: Replica> Observer<R> for Watch<R> {
     fn writes(&self, node: NodeId, index: Index, batch: &Batch) {
         self.cover(|replicas| replicas.writes(node, index, batch));
         self.state.borrow_mut().progress.writes(index, batch);
-        self.state
-            .borrow_mut()
-            .monitors
-            .iter_mut()
-            .for_each(|(_, monitor)| monitor.writes(node, index, batch));
+        self.check_monitors(|monitor| {
+            monitor.writes(node, index, batch);
+            Ok(())
+        });
     }
 
     fn holds(&self, node: NodeId, index: Index, families: &[Vec<(Vec<u8>, Vec<u8>)>]) {

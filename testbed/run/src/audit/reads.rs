@@ -113,7 +113,8 @@ impl ReadAudit {
                 ));
             }
         }
-        if before != membership {
+        // The comparison is slow, and a follower that needs a quorum cannot lead after its next event.
+        if view.role != Role::Follower && before != membership {
             before.clone_from(membership);
         }
         checked

@@ -63,7 +63,7 @@ impl LogTerms {
     }
 
     /// Writes an entry, replacing those from its index on. Returns the term of the previous entry, if known.
-    #[inline]
+    #[inline(always)]
     pub(super) fn write(&mut self, entry: &Entry) -> Result<Option<Epoch>, LogAppendError> {
         // Journal replay first assumes that the log starts at the first entry in the journal. A later record may write
         // an entry at a lower index. The log then starts at that index instead.

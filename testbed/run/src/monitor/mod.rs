@@ -2,7 +2,7 @@
 //! was broken, where and by which node.
 //!
 //! To add one: a file here that implements [`Monitor`], a line in `testbed::registry::MONITORS` and
-//! its constructor in [`by_name`].
+//! its constructor in the table below.
 
 mod by_index;
 mod commit_monotonic;
@@ -60,35 +60,61 @@ pub trait Monitor<R: Replica> {
     }
 }
 
-/// Creates a monitor named in `testbed::registry::MONITORS`, for a cluster of `nodes`. Returns `None` if its invariant
-/// does not apply to the protocol.
-pub fn by_name<R: Replica>(name: &str, nodes: usize) -> Option<Box<dyn Monitor<R>>> {
-    with_log_shape(R::LOG, name, nodes)
+/// Takes each monitor's name and type, and a constructor that returns `None` for a log to which it does not apply.
+macro_rules! monitors {
+    (|$log:ident, $nodes:ident| $($name:literal $module:ident::$type:ident = $create:expr,)*) => {
+        $(use $module::$type;)*
+
+        /// Creates a monitor named in `testbed::registry::MONITORS`, for a cluster of `nodes`. Returns `None` if its
+        /// invariant does not apply to the protocol.
+        pub fn by_name<R: Replica>(name: &str, $nodes: usize) -> Option<Box<dyn Monitor<R>>> {
+            let $log = R::LOG;
+            match name {
+                $($name => Some(Box::<$type>::new($create?)),)*
+                _ => None,
+            }
+        }
+
+        /// The monitors of a group. Each has a field, so that a call which it ignores costs nothing.
+        pub(crate) struct MonitorSet {
+            $($module: Option<$type>,)*
+        }
+
+        impl MonitorSet {
+            pub(crate) fn new(names: &[String], $log: LogShape, $nodes: usize) -> Self {
+                Self { $($module: $create.filter(|_| names.iter().any(|name| name == $name)),)* }
+            }
+
+            /// Passes each monitor to `check`, and each broken invariant to `report`, with the monitor's name.
+            #[inline(always)]
+            pub(crate) fn check<R: Replica>(
+                &mut self,
+                check: impl Fn(&mut dyn Monitor<R>) -> Result<(), Broken>,
+                mut report: impl FnMut(&str, Broken),
+            ) {
+                $(if let Some(monitor) = &mut self.$module && let Err(message) = check(monitor) {
+                    report($name, message);
+                })*
+            }
+        }
+    };
 }
 
-/// Like [`by_name`], for a protocol with a log of this shape.
-pub(crate) fn with_log_shape<R: Replica>(
-    log: LogShape,
-    name: &str,
-    nodes: usize,
-) -> Option<Box<dyn Monitor<R>>> {
-    Some(match name {
-        "one-leader-per-term" => Box::new(one_leader::OneLeaderMonitor::default()),
-        "log-matching" if log != LogShape::Chain => return None,
-        "log-matching" => Box::new(log_matching::LogMatchingMonitor::new(nodes)),
-        "state-machine-safety" => Box::new(state_machine_safety::StateMachineSafetyMonitor::new(log, nodes)),
-        "promises-kept" if log != LogShape::Slots => return None,
-        "promises-kept" => Box::new(promises_kept::PromisesKeptMonitor::new(nodes)),
-        "primary-integrity" if log != LogShape::Chain => return None,
-        "primary-integrity" => Box::new(primary_integrity::PrimaryIntegrityMonitor::new(nodes)),
-        "states-equal" => Box::new(states_equal::StatesEqualMonitor::new(nodes)),
-        "protocol-laws" => Box::new(protocol_laws::ReportedViolationMonitor),
-        "commit-monotonic" => Box::new(commit_monotonic::CommitMonotonicMonitor),
-        _ => return None,
-    })
+// If one event breaks two invariants, the earlier line gives the finding. Saved replays depend on that order.
+monitors! { |log, nodes|
+    "commit-monotonic" commit_monotonic::CommitMonotonicMonitor = Some(CommitMonotonicMonitor),
+    "log-matching" log_matching::LogMatchingMonitor = (log == LogShape::Chain).then(|| LogMatchingMonitor::new(nodes)),
+    "one-leader-per-term" one_leader::OneLeaderMonitor = Some(OneLeaderMonitor::default()),
+    "primary-integrity" primary_integrity::PrimaryIntegrityMonitor =
+        (log == LogShape::Chain).then(|| PrimaryIntegrityMonitor::new(nodes)),
+    "promises-kept" promises_kept::PromisesKeptMonitor = (log == LogShape::Slots).then(|| PromisesKeptMonitor::new(nodes)),
+    "protocol-laws" protocol_laws::ReportedViolationMonitor = Some(ReportedViolationMonitor),
+    "state-machine-safety" state_machine_safety::StateMachineSafetyMonitor = Some(StateMachineSafetyMonitor::new(log, nodes)),
+    "states-equal" states_equal::StatesEqualMonitor = Some(StatesEqualMonitor::new(nodes)),
 }
 
 /// A 64-bit hash of an entry's payload, for comparing entries without storing them.
+#[inline]
 pub(crate) fn fingerprint(payload: &Payload) -> u64 {
     match payload {
         Payload::Noop => 0,
