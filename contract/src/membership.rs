@@ -34,6 +34,7 @@ impl Membership {
     }
 
     /// Whether `node` counts towards a quorum.
+    #[inline]
     pub fn votes(&self, node: NodeId) -> bool {
         self.voters.contains(&node) || self.outgoing.contains(&node)
     }
@@ -44,6 +45,7 @@ impl Membership {
     }
 
     /// Whether `node` keeps no state of the service.
+    #[inline]
     pub fn is_witness(&self, node: NodeId) -> bool {
         self.witnesses.contains(&node)
     }

@@ -74,7 +74,8 @@ impl From<GroupId> for Route {
 
 impl fmt::Display for Route {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "g{}", self.group)?;
+        f.write_str("g")?;
+        f.write_str(itoa::Buffer::new().format(self.group))?;
         match self.generations {
             [0, 0] => Ok(()),
             [lower, higher] => write!(f, "/{lower}-{higher}"),

@@ -25,6 +25,7 @@ impl<T> Default for Queue<T> {
 
 impl<T> Queue<T> {
     /// Adds an item and wakes the receiver.
+    #[inline(always)]
     pub(crate) fn push(&self, item: T) {
         self.items.borrow_mut().push_back(item);
         self.wake();

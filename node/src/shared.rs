@@ -51,6 +51,7 @@ struct RetainedSegments(BTreeMap<StreamTag, SegmentId>);
 
 impl RetainedSegments {
     /// A group is about to write, so it may need the active segment and all later ones.
+    #[inline]
     fn writes(&mut self, group: StreamTag, active: SegmentId) {
         self.0.entry(group).or_insert(active);
     }

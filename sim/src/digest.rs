@@ -188,7 +188,11 @@ impl Hasher for ContentHasher {
             self.write_u64(u64::from_le_bytes(*word));
         }
         if !tail.is_empty() {
-            self.write_u64(tail.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)));
+            self.write_u64(match bytes.last_chunk() {
+                // One load replaces a loop whose length the processor cannot predict.
+                Some(last) => u64::from_le_bytes(*last) >> (64 - 8 * tail.len()),
+                None => tail.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
+            });
         }
         // Hash the length too, so that trailing zeros change the hash.
         self.write_u64(bytes.len() as u64);

@@ -80,7 +80,7 @@ impl SimFs {
     }
 
     /// Begins an operation that changes something: waits while a break point holds the world.
-    async fn operation(&self) {
+    fn operation(&self) -> impl Future<Output = ()> {
         poll_fn(|context| {
             let state = &mut *self.kernel.state.borrow_mut();
             if !state.is_alive(self.owner) {
@@ -92,7 +92,6 @@ impl SimFs {
             self.kernel.holding.set(true);
             Poll::Pending
         })
-        .await;
     }
 
     /// Begins a flush. On a [machine](crate::machine), a helper thread must run first.

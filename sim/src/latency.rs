@@ -68,7 +68,7 @@ fn interpolate(points: &[(f64, u64)], quantile: f64) -> u64 {
 /// A duration in nanoseconds, at most 584 years.
 #[inline]
 pub(crate) fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
+    duration.as_secs().saturating_mul(1_000_000_000).saturating_add(duration.subsec_nanos().into())
 }
 
 /// A ratio of two polynomials of degree 7, coefficients from the constant term up.

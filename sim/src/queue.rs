@@ -164,7 +164,15 @@ impl TimingWheel {
         if self.occupied[at / 64] == 0 {
             self.words &= !(1 << (at / 64));
         }
-        std::mem::swap(&mut self.buffers[index as usize], buffer);
+        let events = &mut self.buffers[index as usize];
+        // Most slots have one event. Swapping vectors whose lengths have just changed would stall the processor.
+        match events[..] {
+            [only] => {
+                events.clear();
+                buffer.push(only);
+            }
+            _ => std::mem::swap(events, buffer),
+        }
         self.free.push(index);
     }
 }

@@ -251,3 +251,25 @@ fn run_ends_early_only_once_it_meets_every_demand() {
         assert!(millis.contains(&(report.simulated.0 / 1_000_000)), "{set}: {}", report.simulated);
     }
 }
+
+/// The faults of Percolator's swarm end at 4 s, and its time at 8 s.
+#[test]
+fn transactions_end_early_unless_the_scheduler_balances() {
+    for (balance, millis) in [("1h", 4500..=6000), ("1s", 8000..=8000)] {
+        let set = [
+            "swarm.on=0",
+            "swarm.options=0",
+            "transactions.leave=0",
+            &format!("transactions.balance-every={balance}"),
+        ];
+        let text = include_str!("../../scenarios/percolator/swarm.toml");
+        let scenario = Scenario::parse_row("swarm.toml", text, &set.map(str::to_owned), Some("raft-lsm"));
+        let spec = scenario
+            .expect("the swarm should parse")
+            .spec(Seed(0), None)
+            .expect("the scenario should yield a spec");
+        let report = run_spec(&spec, RunContext::default()).report;
+        assert_eq!(report.verdict, Verdict::Ok);
+        assert!(millis.contains(&(report.simulated.0 / 1_000_000)), "{balance}: {}", report.simulated);
+    }
+}

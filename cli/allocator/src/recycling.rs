@@ -18,8 +18,9 @@ const SIZE_MAX: usize = 4096 + LARGE_STEP;
 const SMALL_CLASSES: usize = SMALL_MAX / STEP;
 const CLASSES: usize = SMALL_CLASSES + (SIZE_MAX - SMALL_MAX) / LARGE_STEP;
 const ALIGN: usize = align_of::<*mut u8>();
-/// The most blocks that a thread keeps of one class. All classes together then hold about 4 MiB.
-const KEPT_MAX: usize = 64;
+/// The most blocks that a thread keeps of one class. All classes together then hold about 5 MiB. With a power of two, the lists
+/// would compete for a few sets of the cache.
+const KEPT_MAX: usize = 72;
 
 /// The [`BACKEND`], behind a list of freed blocks for each small size.
 pub(crate) struct RecyclingAllocator;
@@ -27,13 +28,15 @@ pub(crate) struct RecyclingAllocator;
 /// Unused blocks that the backend has returned for the layout of one class.
 ///
 /// Links within the blocks would make each allocation wait for a block's memory.
-struct FreeList {
-    len: Cell<usize>,
-    blocks: [Cell<*mut u8>; KEPT_MAX],
+struct FreeList<'a> {
+    len: &'a Cell<u8>,
+    blocks: &'a [Cell<*mut u8>; KEPT_MAX],
 }
 
 struct FreeLists {
-    by_class: [FreeList; CLASSES],
+    /// The lengths lie together, so that they stay in the processor's cache.
+    lens: [Cell<u8>; CLASSES],
+    blocks: [[Cell<*mut u8>; KEPT_MAX]; CLASSES],
     /// Whether the thread has a [`Cleanup`]. Only then may it keep blocks.
     is_open: Cell<bool>,
 }
@@ -45,8 +48,8 @@ struct Cleanup;
 thread_local! {
     /// They have no destructor, so that an access needs no check.
     static FREE_LISTS: FreeLists = const {
-        let by_class = [const { FreeList { blocks: [const { Cell::new(ptr::null_mut()) }; KEPT_MAX], len: Cell::new(0) } }; CLASSES];
-        FreeLists { by_class, is_open: Cell::new(false) }
+        let blocks = [const { [const { Cell::new(ptr::null_mut()) }; KEPT_MAX] }; CLASSES];
+        FreeLists { lens: [const { Cell::new(0) }; CLASSES], blocks, is_open: Cell::new(false) }
     };
     static CLEANUP: Cleanup = {
         FREE_LISTS.with(|lists| lists.is_open.set(true));
@@ -56,8 +59,8 @@ thread_local! {
 
 /// The bytes in this thread's lists.
 pub(crate) fn kept_bytes() -> usize {
-    let bytes = |(index, list): (usize, &FreeList)| list.len.get() * Class(index).layout().size();
-    FREE_LISTS.with(|lists| lists.by_class.iter().enumerate().map(bytes).sum())
+    let bytes = |(index, len): (usize, &Cell<u8>)| usize::from(len.get()) * Class(index).layout().size();
+    FREE_LISTS.with(|lists| lists.lens.iter().enumerate().map(bytes).sum())
 }
 
 /// A size of small blocks. The backend knows each such block by the [layout](Class::layout) of its class.
@@ -70,7 +73,10 @@ impl Class {
         match size.wrapping_sub(1) {
             _ if align > ALIGN => None,
             last @ ..SMALL_MAX => Some(Self(last / STEP)),
-            last @ SMALL_MAX..SIZE_MAX => Some(Self(SMALL_CLASSES + (last - SMALL_MAX) / LARGE_STEP)),
+            last @ SMALL_MAX..SIZE_MAX => {
+                std::hint::cold_path();
+                Some(Self(SMALL_CLASSES + (last - SMALL_MAX) / LARGE_STEP))
+            }
             _ => None,
         }
     }
@@ -85,11 +91,18 @@ impl Class {
     }
 }
 
-impl FreeList {
+impl FreeLists {
+    #[inline]
+    fn of(&self, class: Class) -> FreeList<'_> {
+        FreeList { len: &self.lens[class.0], blocks: &self.blocks[class.0] }
+    }
+}
+
+impl FreeList<'_> {
     #[inline]
     fn pop(&self) -> Option<*mut u8> {
         let last = self.len.get().wrapping_sub(1);
-        let block = self.blocks.get(last)?.get();
+        let block = self.blocks.get(usize::from(last))?.get();
         self.len.set(last);
         Some(block)
     }
@@ -98,7 +111,7 @@ impl FreeList {
     #[inline]
     fn push(&self, block: *mut u8) -> bool {
         let len = self.len.get();
-        let Some(place) = self.blocks.get(len) else { return false };
+        let Some(place) = self.blocks.get(usize::from(len)) else { return false };
         place.set(block);
         self.len.set(len + 1);
         true
@@ -110,10 +123,10 @@ impl Drop for Cleanup {
     fn drop(&mut self) {
         FREE_LISTS.with(|lists| {
             lists.is_open.set(false);
-            for (index, list) in lists.by_class.iter().enumerate() {
-                while let Some(block) = list.pop() {
+            for class in (0..CLASSES).map(Class) {
+                while let Some(block) = lists.of(class).pop() {
                     // SAFETY: the list owned the block, which has this layout.
-                    unsafe { BACKEND.dealloc(block, Class(index).layout()) };
+                    unsafe { BACKEND.dealloc(block, class.layout()) };
                 }
             }
         });
@@ -129,6 +142,7 @@ fn backend_layout(layout: Layout) -> Layout {
 /// [`GlobalAlloc`].
 #[expect(unsafe_code, reason = "each block has its proof")]
 impl RecyclingAllocator {
+    #[cold]
     #[inline(never)]
     unsafe fn alloc_in_backend(layout: Layout) -> *mut u8 {
         // This fails once the thread has cleaned up. Its lists then stay empty.
@@ -137,6 +151,7 @@ impl RecyclingAllocator {
         unsafe { BACKEND.alloc(backend_layout(layout)) }
     }
 
+    #[cold]
     #[inline(never)]
     unsafe fn dealloc_in_backend(block: *mut u8, layout: Layout) {
         // SAFETY: the backend returned the block for this layout.
@@ -153,7 +168,7 @@ unsafe impl GlobalAlloc for RecyclingAllocator {
     #[inline]
     unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
         let class = Class::of(layout.size(), layout.align());
-        let kept = class.and_then(|class| FREE_LISTS.with(|lists| lists.by_class[class.0].pop()));
+        let kept = class.and_then(|class| FREE_LISTS.with(|lists| lists.of(class).pop()));
         // SAFETY: the caller has the same contract.
         kept.unwrap_or_else(|| unsafe { Self::alloc_in_backend(layout) })
     }
@@ -167,9 +182,7 @@ unsafe impl GlobalAlloc for RecyclingAllocator {
     #[inline]
     unsafe fn dealloc(&self, block: *mut u8, layout: Layout) {
         // The caller gives the block up, and it came with the layout of this class.
-        let keep = |class: Class| {
-            FREE_LISTS.with(|lists| lists.is_open.get() && lists.by_class[class.0].push(block))
-        };
+        let keep = |class: Class| FREE_LISTS.with(|lists| lists.is_open.get() && lists.of(class).push(block));
         if !Class::of(layout.size(), layout.align()).is_some_and(keep) {
             // SAFETY: the caller has the same contract.
             unsafe { Self::dealloc_in_backend(block, layout) }

@@ -269,6 +269,7 @@ macro_rules! define_wrappers {
                 }
             }
 
+            #[inline]
             fn view(&self) -> View {
                 each!(self, it => it.replica.view(); $($name)*)
             }

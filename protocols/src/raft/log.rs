@@ -19,6 +19,8 @@ use super::bugs;
 pub(super) struct Log {
     start: Mark,
     entries: VecDeque<Entry>,
+    /// The mark of the last entry, or `start`. Each event asks for it several times.
+    last: Mark,
     durable: Index,
     /// Writes in flight, oldest first, each with the last index that it makes durable.
     writes: VecDeque<(Token, Index)>,
@@ -44,6 +46,7 @@ impl Log {
         Self {
             start,
             entries: entries.into(),
+            last: before,
             durable,
             writes: VecDeque::new(),
             memberships,
@@ -58,7 +61,7 @@ impl Log {
     }
 
     pub(super) fn last(&self) -> Mark {
-        self.entries.back().map_or(self.start, |entry| entry.mark)
+        self.last
     }
 
     /// The last durable index.
@@ -201,6 +204,7 @@ impl Log {
         if std::mem::take(&mut self.membership_changed) {
             self.membership_write = Some(token);
         }
+        self.last = entry.mark;
         self.entries.push_back(entry);
     }
 
@@ -209,6 +213,7 @@ impl Log {
         assert!(last >= self.start.index, "cannot truncate compacted entries");
         assert!(last < self.last().index, "a truncation must remove at least one entry");
         self.entries.truncate((last.0 - self.start.index.0) as usize);
+        self.last = self.entries.back().map_or(self.start, |entry| entry.mark);
         self.durable = bugs::durable_after_truncation(bugs, self.durable.min(last), self.durable);
         // Truncating a membership entry restores the previous membership (dissertation §4.1).
         self.membership_changed |= self.membership_index() > last;
@@ -267,7 +272,7 @@ impl Log {
         self.writes.clear();
         (self.membership_changed, self.membership_write) = (false, None);
         self.memberships = vec![(mark.index, membership)];
-        self.start = mark;
+        (self.start, self.last) = (mark, mark);
         self.durable = mark.index;
     }
 }

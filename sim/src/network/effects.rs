@@ -123,7 +123,9 @@ impl LinkEffects {
         let wait = self.transmit(now, bytes);
         let is_bad = self.is_bad(slot);
         let rules = &self.rules;
-        let a = philox(self.key, slot, ordinal << 1);
+        // Most links only delay or lose messages, and look at no word of the first block.
+        let is_calm = !is_bad && rules.corrupt | rules.reorder | rules.duplicate == 0;
+        let a = if is_calm { [0; 4] } else { philox(self.key, slot, ordinal << 1) };
         // Only a reordered or duplicated message needs the second block.
         let b = std::cell::LazyCell::new(|| philox(self.key, slot, ordinal << 1 | 1));
         let below = |word: u32, share: u64| u64::from(word) < share;

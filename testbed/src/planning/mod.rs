@@ -54,8 +54,12 @@ impl RandomStreams {
 
 /// FNV-1a.
 pub(super) fn hash(text: &str) -> u64 {
-    let step = |hash: u64, byte: &u8| (hash ^ u64::from(*byte)).wrapping_mul(0x0000_0100_0000_01b3);
-    text.as_bytes().iter().fold(0xcbf2_9ce4_8422_2325, step)
+    let (mut hash, mut bytes) = (0xcbf2_9ce4_8422_2325_u64, text.as_bytes());
+    // This crate is not optimised, so an iterator would cost several calls for each byte.
+    while let [byte, rest @ ..] = bytes {
+        (hash, bytes) = ((hash ^ *byte as u64).wrapping_mul(0x0000_0100_0000_01b3), rest);
+    }
+    hash
 }
 
 impl Scenario {
