@@ -271,6 +271,6 @@ mod tests {
     #[test]
     fn thread_keeps_a_bounded_number_of_blocks() {
         drop(Vec::from_iter((0..10 * KEPT_MAX).map(|_| std::hint::black_box(Box::new([1_u8; 800])))));
-        assert_eq!(FREE_LISTS.with(|lists| lists.by_class[800 / STEP - 1].len.get()), KEPT_MAX);
+        assert_eq!(FREE_LISTS.with(|lists| usize::from(lists.lens[800 / STEP - 1].get())), KEPT_MAX);
     }
 }

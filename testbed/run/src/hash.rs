@@ -1,6 +1,7 @@
 //! A quick 64-bit hash that is the same on every machine, for comparing values without storing them.
 
-use std::hash::{BuildHasherDefault, Hasher};
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 
 /// Odd, with well-spread bits: the golden ratio's. Every bit of a word reaches every bit of the hash.
 const SPREAD: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -29,25 +30,38 @@ pub(crate) fn of<const N: usize>(words: [u64; N]) -> u64 {
     words.into_iter().fold(SPREAD, mix)
 }
 
-/// A map from the keys of a store. Its order must not reach a run or a finding.
-#[expect(clippy::disallowed_types, reason = "the hasher has no random key")]
-pub(crate) type KeyMap<V> = std::collections::HashMap<Vec<u8>, V, BuildHasherDefault<KeyHasher>>;
-
+/// A map from the keys of a store. It compares only their hashes, and is in the order of those.
 #[derive(Default)]
-pub(crate) struct KeyHasher(u64);
+pub(crate) struct KeyMap<V>(BTreeMap<u64, (Vec<u8>, V)>);
 
-impl Hasher for KeyHasher {
+impl<V> KeyMap<V> {
+    /// Returns the key's former value.
     #[inline]
-    fn write(&mut self, bytes: &[u8]) {
-        self.0 = mix_bytes(self.0, bytes);
+    pub(crate) fn insert(&mut self, key: &[u8], value: V) -> Option<V> {
+        match self.0.entry(mix_bytes(SPREAD, key)) {
+            Entry::Occupied(entry) => Some(std::mem::replace(&mut entry.into_mut().1, value)),
+            Entry::Vacant(entry) => {
+                entry.insert((key.to_vec(), value));
+                None
+            }
+        }
     }
 
-    /// This is a key's length, which `mix_bytes` covers already.
-    #[inline]
-    fn write_usize(&mut self, _length: usize) {}
+    pub(crate) fn remove(&mut self, key: &[u8]) -> Option<V> {
+        self.0.remove(&mix_bytes(SPREAD, key)).map(|(_, value)| value)
+    }
 
-    #[inline]
-    fn finish(&self) -> u64 {
-        self.0
+    /// Takes the keys from `from` on that are below `to`.
+    pub(crate) fn remove_range(
+        &mut self,
+        from: &[u8],
+        to: Option<&[u8]>,
+    ) -> impl Iterator<Item = (Vec<u8>, V)> {
+        let is_within = move |key: &[u8]| key >= from && to.is_none_or(|to| key < to);
+        self.0.extract_if(.., move |_, (key, _)| is_within(key)).map(|(_, pair)| pair)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = &(Vec<u8>, V)> {
+        self.0.values()
     }
 }

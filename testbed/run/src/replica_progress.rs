@@ -36,8 +36,7 @@ impl GroupProgress {
                     self.live_bytes -= size.map_or(0, |size| key.len() + size);
                 }
                 Change::DeleteRange { family, from, to } => {
-                    let is_within = |key: &Vec<u8>| key >= from && to.as_ref().is_none_or(|to| key < to);
-                    let removed = self.sizes_of(*family).extract_if(|key, _| is_within(key));
+                    let removed = self.sizes_of(*family).remove_range(from, to.as_deref());
                     self.live_bytes -= removed.map(|(key, size)| key.len() + size).sum::<usize>();
                 }
             }
@@ -55,13 +54,8 @@ impl GroupProgress {
 
     #[inline]
     fn put(&mut self, family: Family, key: &[u8], size: usize) {
-        self.live_bytes += size;
-        if let Some(old) = self.sizes_of(family).get_mut(key) {
-            self.live_bytes -= std::mem::replace(old, size);
-        } else {
-            self.live_bytes += key.len();
-            self.sizes_of(family).insert(key.to_vec(), size);
-        }
+        self.live_bytes += key.len() + size;
+        self.live_bytes -= self.sizes_of(family).insert(key, size).map_or(0, |old| key.len() + old);
     }
 
     pub(crate) fn restarts(&mut self, node: NodeId, now: Time) {

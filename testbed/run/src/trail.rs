@@ -55,7 +55,7 @@ impl Default for TraceHasher {
 impl TraceHasher {
     fn line(&mut self, line: &str) {
         let mix = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3);
-        self.hash = mix(line.bytes().fold(self.hash, mix), b'\n');
+        self.hash = line.bytes().chain([b'\n']).fold(self.hash, mix);
         self.lines += 1;
         if !self.lines.is_multiple_of(self.stride) {
             return;

@@ -113,27 +113,11 @@ mod tests {
     pub(super) type Level<'a> = &'a [(u64, &'a str, u64)];
 
     /// Levels of (number, range, bytes) against 2 tables on level 0 and 100 bytes on the base.
-    /// How many levels the strategy may fill.
-    pub(super) fn levels_needed(options: &LsmOptions) -> usize {
-        match options.compaction {
-            Compaction::Leveled => leveled::DEEPEST + 1,
-            Compaction::Tiered => super::version::LEVELS,
-        }
-    }
-
     pub(super) fn picked(compaction: Compaction, levels: &[Level<'_>]) -> Option<CompactionChoice> {
         picked_with(compaction, levels, 0)
     }
 
     /// Like `picked`, but each table has `tombstones` tombstones.
-    /// How many levels the strategy may fill.
-    pub(super) fn levels_needed(options: &LsmOptions) -> usize {
-        match options.compaction {
-            Compaction::Leveled => leveled::DEEPEST + 1,
-            Compaction::Tiered => super::version::LEVELS,
-        }
-    }
-
     pub(super) fn picked_with(
         compaction: Compaction,
         levels: &[Level<'_>],

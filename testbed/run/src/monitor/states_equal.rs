@@ -75,13 +75,11 @@ impl StatesEqualMonitor {
         match change {
             Change::Put { key, .. } => {
                 let new = (of_change(change), index);
-                let old = pairs.get_mut(key).map(|old| std::mem::replace(old, new));
-                new.0 ^ old.or_else(|| pairs.insert(key.clone(), new)).map_or(0, |(old, _)| old)
+                new.0 ^ pairs.insert(key, new).map_or(0, |(old, _)| old)
             }
             Change::Delete { key, .. } => pairs.remove(key).map_or(0, |(old, _)| old),
             Change::DeleteRange { from, to, .. } => {
-                let gone = pairs.extract_if(|key, _| key >= from && to.as_ref().is_none_or(|to| key < to));
-                gone.fold(0, |all, (_, (pair, _))| all ^ pair)
+                pairs.remove_range(from, to.as_deref()).fold(0, |all, (_, (pair, _))| all ^ pair)
             }
         }
     }
