@@ -41,3 +41,34 @@ impl TraceWriter {
         Ok(())
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::rc::Rc;
+
+    use contract::kv::Ret;
+    use contract::{Env as _, NodeId, Time};
+
+    use crate::{World, WorldConfig};
+
+    #[test]
+    fn limited_trace_keeps_notes_and_each_message_once() {
+        for (is_limited, expected) in [(false, "send note deliver control"), (true, "send note")] {
+            let world = World::new(&WorldConfig { nodes: 2, ..WorldConfig::default() });
+            let verbs = Rc::new(RefCell::new(Vec::new()));
+            let kept = Rc::clone(&verbs);
+            world.set_trace(Box::new(move |line| {
+                kept.borrow_mut().extend(line.split(' ').nth(1).map(str::to_owned))
+            }));
+            if is_limited {
+                world.trace_only_content();
+            }
+            world.env(NodeId(1)).send(NodeId(2).into(), Ret::Done);
+            world.note(&[], || "text".to_owned());
+            world.schedule(Time::ZERO, 0);
+            while world.next(Time::FAR).is_some() {}
+            assert_eq!(verbs.borrow().join(" "), expected);
+        }
+    }
+}

@@ -65,3 +65,20 @@ impl<V> KeyMap<V> {
         self.0.values()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn key_map_tells_similar_keys_apart_and_removes_a_range() {
+        let keys = Vec::from_iter(
+            (0..20).flat_map(|len| (0..3).map(move |last| [vec![0; len], vec![last]].concat())),
+        );
+        let mut map = KeyMap::default();
+        assert!(keys.iter().all(|key| map.insert(key, 1).is_none()));
+        assert_eq!(map.insert(&[1], 2), Some(1));
+        assert_eq!(Vec::from_iter(map.remove_range(&[1], Some(&[2]))), [(vec![1], 2)]);
+        assert_eq!((map.remove(&[2]), map.iter().count()), (Some(1), keys.len() - 2));
+    }
+}
