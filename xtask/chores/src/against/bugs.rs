@@ -59,16 +59,22 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize, seconds: u64, only: 
         for _ in 0..runs {
             // Bugs that shared their seeds would share their luck.
             let seed = u64::from(fastrand::u32(..)) * SEED_STEP;
-            let search = |target: &Target, program, limit| {
-                io::Result::Ok(target.search(program, Method::Sweep, seed, limit)?.map(|kill| kill.seconds))
-            };
-            times.old.add(search(old_target, &old, seconds)?, seconds);
+            let search = |target: &Target, program, limit| target.search(program, Method::Sweep, seed, limit);
+            let old_kill = search(old_target, &old, seconds)?;
+            times.old.add(old_kill.as_ref().map(|kill| kill.seconds), seconds);
             // This tree is known to miss the bug. One sweep must show that the other commit misses it too.
             if !times.old.has_find && miss_reason(&times.bug).is_some() {
                 return Ok(times);
             }
             let limit = if times.old.has_find { PATIENCE * seconds } else { seconds };
-            times.new.add(search(new_target, &new, limit)?, limit);
+            let new_kill = search(new_target, &new, limit)?;
+            if let (Some(kill), None) = (&old_kill, &new_kill) {
+                eprintln!(
+                    "warning: only {revision} finds `{}`, as `{}`, in the seeds from {seed}",
+                    times.bug, kill.signature
+                );
+            }
+            times.new.add(new_kill.map(|kill| kill.seconds), limit);
         }
         let [old, new] = [&times.old, &times.new]
             .map(|it| format!("{}{:.2}", if it.has_find { "" } else { "over " }, it.mean()));
