@@ -273,3 +273,26 @@ fn transactions_end_early_unless_the_scheduler_balances() {
         assert!(millis.contains(&(report.simulated.0 / 1_000_000)), "{balance}: {}", report.simulated);
     }
 }
+
+/// A dead server leads no group, so it always looks like the best successor.
+#[test]
+fn transfers_fail_only_if_the_scheduler_chooses_a_dead_server() {
+    let scenario = swarm(
+        "percolator",
+        &[
+            "swarm.on=0",
+            "swarm.options=0",
+            "transactions.shards=3",
+            "transactions.balance-every=300ms",
+            // The operator's transfer also reaches groups that the asked server only follows.
+            r#"fault=[{ kind = "crash", target = "n3", at = "0s", restart-after = "4s" },
+                { kind = "transfer", target = "n1", at = "3s" }]"#,
+        ],
+    );
+    let [correct, planted] = [None, Some(Bug::HandoverToDead)].map(|bug| {
+        let spec = scenario.spec(Seed(0), bug).expect("the scenario should yield a spec");
+        run_spec(&spec, RunContext::default()).measurements.value("transfers-failed")
+    });
+    assert_eq!(correct, Some(0.0));
+    assert!(planted > Some(3.0), "{planted:?}");
+}

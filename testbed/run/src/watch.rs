@@ -47,6 +47,7 @@ struct GroupMonitoringState<R: Replica> {
     stability: StabilityMonitor,
     finding: Option<Finding>,
     seen: Seen,
+    failed_transfers: u64,
     last_leader: Option<NodeId>,
     /// The live leaders.
     leading: BTreeSet<NodeId>,
@@ -112,6 +113,7 @@ impl<R: Replica> Watch<R> {
             stability: StabilityMonitor::default(),
             finding: None,
             seen: Seen::default(),
+            failed_transfers: 0,
             last_leader: None,
             leading: BTreeSet::new(),
             leaderless_since: Some(Time::ZERO),
@@ -302,6 +304,11 @@ impl<R: Replica> Watch<R> {
     /// The counters so far.
     pub fn seen(&self) -> Seen {
         self.state.borrow().seen
+    }
+
+    /// How many leadership transfers a leader has refused or given up.
+    pub fn failed_transfers(&self) -> u64 {
+        self.state.borrow().failed_transfers
     }
 
     /// Drops the callbacks to break a reference cycle: they hold the world, whose tasks hold this watch.
@@ -522,7 +529,14 @@ impl<R: Replica> Observer<R> for Watch<R> {
     fn controlled(&self, node: NodeId, control: &Control, result: Result<(), Rejection>) {
         match result {
             Ok(()) => self.state.borrow_mut().seen.count_done(control),
-            Err(why) => self.note(node, || Detail::Refuses(Rc::new(format!("{control} ({why})")))),
+            Err(why) => {
+                // An operator asks every group of a server, so most requests reach a follower.
+                let is_leader = !matches!(why, Rejection::NotLeader { .. } | Rejection::Stopped);
+                if is_leader && matches!(control, Control::Transfer { .. }) {
+                    self.state.borrow_mut().failed_transfers += 1;
+                }
+                self.note(node, || Detail::Refuses(Rc::new(format!("{control} ({why})"))));
+            }
         }
     }
 

@@ -98,6 +98,8 @@ pub struct Sample {
     pub engines: EngineActivity,
     /// The longest time so far from a node's restart until it had applied all entries from before.
     pub catch_up: Duration,
+    /// The leadership transfers that a leader has refused or given up.
+    pub failed_transfers: u64,
     /// All zero unless a scheduler places the replicas.
     pub placement: PlacementCensus,
     /// The indexes that SQL clients have built.
@@ -219,6 +221,7 @@ measures! {
     false "index-builds" "indexes that clients of the workload `index` built" |s| s.index_builds;
     true "disk-files" "files of the built-in server that has the most" |s| s.engines.files;
     false "write-skews" "write skews in the whole history; they count at the end of the run" |s| s.transactions.write_skews;
+    false "transfers-failed" "leadership transfers that a built-in leader refused or gave up" |s| s.failed_transfers;
 }
 
 /// Returns the name and the one-line description of every measure.

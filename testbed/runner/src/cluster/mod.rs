@@ -234,6 +234,7 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
         (sample.seen, sample.gauges, sample.minority) = (self.seen(), self.gauges(), self.minority.counts);
         sample.catch_up =
             self.watches.all().iter().map(|watch| watch.longest_catch_up()).max().unwrap_or_default();
+        sample.failed_transfers = self.watches.all().iter().map(|watch| watch.failed_transfers()).sum();
         sample.placement = self.spec.placement.map_or_else(Default::default, |_| self.census());
         let nodes = (1..=self.spec.world.nodes).map(NodeId);
         let engines = &mut sample.engines;
