@@ -2,9 +2,9 @@
 
 use std::path::Path;
 use std::process::Command;
-use std::{fs, io, thread};
+use std::{fs, io};
 
-use super::measure;
+use super::{measure, side_by_side};
 use crate::process::output;
 use crate::release::{cargo_build, checkout};
 
@@ -23,10 +23,7 @@ pub(crate) fn run(root: &Path, revision: &str) -> io::Result<()> {
     if other_target.exists() {
         fs::remove_dir_all(&other_target)?;
     }
-    let (new, old) = thread::scope(|scope| {
-        let old = scope.spawn(|| seconds(&other, &other_target));
-        (seconds(root, target.path()), old.join().expect("a build should not panic"))
-    });
+    let (old, new) = side_by_side(|| seconds(&other, &other_target), || seconds(root, target.path()));
     let (new, old) = (new?, old?);
     println!("CPU seconds of a release build: {new:.0} for this tree, {old:.0} for {revision}");
     println!("ratio: {:.2}; below 1 is better", new / old);

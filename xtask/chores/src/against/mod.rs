@@ -1,12 +1,12 @@
-//! Compares this tree with another commit. Both get the same work in turn, so their ratio holds even when the machine's
-//! speed drifts.
+//! Compares this tree with another commit. Both get the same work at about the same time, so their ratio holds even when the
+//! machine's speed drifts.
 
 pub(crate) mod bugs;
 pub(crate) mod build;
 pub(crate) mod runs;
 
-use std::io;
 use std::process::{Command, Stdio};
+use std::{io, thread};
 
 use wait4::Wait4;
 
@@ -27,6 +27,32 @@ fn measure(command: &mut Command) -> io::Result<ResourceUsage> {
     }
     let cpu = (ended.rusage.utime + ended.rusage.stime).as_secs_f64() * 1e3;
     Ok(ResourceUsage { cpu, memory: ended.rusage.maxrss as f64 / f64::from(1 << 20) })
+}
+
+/// Runs two commands at once. On Linux they share one core, so both meet each change of its speed.
+fn measure_together([mut first, mut second]: [Command; 2]) -> io::Result<[ResourceUsage; 2]> {
+    let both = || {
+        // New threads and children inherit this thread's core (sched_setaffinity(2)).
+        #[cfg(target_os = "linux")]
+        {
+            use nix::sched::{CpuSet, sched_getcpu, sched_setaffinity};
+            let mut core = CpuSet::new();
+            core.set(sched_getcpu()?)?;
+            sched_setaffinity(nix::unistd::Pid::from_raw(0), &core)?;
+        }
+        let (first, second) = side_by_side(|| measure(&mut first), || measure(&mut second));
+        Ok([first?, second?])
+    };
+    // A thread of its own leaves the caller's cores unchanged.
+    side_by_side(both, || ()).0
+}
+
+/// Calls `first` on a new thread, and `second` on this one.
+fn side_by_side<A: Send, B>(first: impl FnOnce() -> A + Send, second: impl FnOnce() -> B) -> (A, B) {
+    thread::scope(|scope| {
+        let (first, second) = (scope.spawn(first), second());
+        (first.join().expect("a measurement should not panic"), second)
+    })
 }
 
 /// Like [`measure`], but the time includes children that the command leaves behind. Older commits leave their guests, and

@@ -5,7 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use super::measure_with_orphans;
+use super::{ResourceUsage, measure_together, measure_with_orphans};
 use crate::bench;
 use crate::process::output;
 use crate::release::{LATEST, build, checkout};
@@ -14,6 +14,23 @@ use crate::release::{LATEST, build, checkout};
 struct Workload {
     name: &'static str,
     arguments: Vec<String>,
+    has_guests: bool,
+}
+
+impl Workload {
+    fn measure(&self, programs: [&Path; 2], folder: &Path) -> io::Result<[ResourceUsage; 2]> {
+        let [mut old, mut new] = programs.map(|program| {
+            let mut command = Command::new(program);
+            command.args(&self.arguments).current_dir(folder);
+            command
+        });
+        // Switches between threads are much of the cost of guests, and a second run on their core would change that cost.
+        if self.has_guests {
+            Ok([measure_with_orphans(&mut old)?, measure_with_orphans(&mut new)?])
+        } else {
+            measure_together([old, new])
+        }
+    }
 }
 
 /// The workloads to compare. Both programs get the scenarios of `released`, which both can read.
@@ -26,12 +43,14 @@ fn workloads(released: &Path, other: &Path, scratch: &Path) -> io::Result<Vec<Wo
     let run = |name, file: PathBuf| Workload {
         name,
         arguments: ["run", &file.to_string_lossy(), "--seed", "1"].map(str::to_owned).to_vec(),
+        has_guests: false,
     };
     let sweep = |name, file: PathBuf, seeds| Workload {
         name,
         arguments: ["sweep", &file.to_string_lossy(), "--seeds", seeds, "--jobs", "1"]
             .map(str::to_owned)
             .to_vec(),
+        has_guests: false,
     };
     let mut workloads = vec![
         run("Raft, 5 nodes, idle, 600 s", idle),
@@ -45,7 +64,7 @@ fn workloads(released: &Path, other: &Path, scratch: &Path) -> io::Result<Vec<Wo
     // No release runs commands yet, so this scenario comes from the other commit.
     let etcd = other.join("scenarios/real/etcd.toml");
     if etcd.exists() && Command::new("etcd").arg("--version").output().is_ok() {
-        let mut workload = run("three etcd servers without faults", etcd);
+        let mut workload = Workload { has_guests: true, ..run("three etcd servers without faults", etcd) };
         workload.arguments.extend(["--set", "swarm.on=0"].map(str::to_owned));
         workloads.push(workload);
     } else {
@@ -63,20 +82,17 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
     let base = output(Command::new("git").current_dir(root).args(["merge-base", LATEST, revision]))?;
     let workloads = workloads(&checkout(root, &base)?, &other, &scratch)?;
 
-    println!("this tree : {short}, each pair in turn, median (least to most) of {runs}; below 1 is better");
+    println!("this tree : {short}, median (least to most) of {runs} pairs; below 1 is better");
     println!("{:<42} {:>8} {:>6} {:>22} {:>22}", "", "CPU ms", "MiB", "CPU time", "memory");
-    for Workload { name, arguments } in workloads {
-        let once = |program: &Path| {
-            measure_with_orphans(Command::new(program).args(&arguments).current_dir(&scratch))
-        };
+    for workload in workloads {
+        let (name, pair) = (workload.name, || workload.measure([&old, &new], &scratch));
         // Warm the page cache with one unmeasured run of each binary.
-        once(&old)?;
-        once(&new)?;
-        let pairs = (0..runs).map(|_| Ok((once(&old)?, once(&new)?))).collect::<io::Result<Vec<_>>>()?;
-        let cpu = spread(pairs.iter().map(|(_, new)| new.cpu));
-        let memory = spread(pairs.iter().map(|(_, new)| new.memory));
-        let of_cpu = spread(pairs.iter().map(|(old, new)| new.cpu / old.cpu));
-        let of_memory = spread(pairs.iter().map(|(old, new)| new.memory / old.memory));
+        pair()?;
+        let pairs = (0..runs).map(|_| pair()).collect::<io::Result<Vec<_>>>()?;
+        let cpu = spread(pairs.iter().map(|[_, new]| new.cpu));
+        let memory = spread(pairs.iter().map(|[_, new]| new.memory));
+        let of_cpu = spread(pairs.iter().map(|[old, new]| new.cpu / old.cpu));
+        let of_memory = spread(pairs.iter().map(|[old, new]| new.memory / old.memory));
         let ratio = |(least, median, most)| format!("{median:.2} ({least:.2} to {most:.2})");
         let (cpu, memory) = (cpu.1, memory.1);
         println!("{name:<42} {cpu:>8.0} {memory:>6.1} {:>22} {:>22}", ratio(of_cpu), ratio(of_memory));
