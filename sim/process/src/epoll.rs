@@ -23,10 +23,15 @@ struct Watch {
 impl Watch {
     fn events(&self, thread: &Thread) -> Option<u32> {
         let (description, wanted) = (self.description.upgrade()?, self.events?);
-        let is_stale = self.reported.is_some() && self.reported == description.edges();
+        if wanted & libc::EPOLLET as u32 != 0
+            && self.reported.is_some()
+            && self.reported == description.edges()
+        {
+            return None;
+        }
         let events =
             description.readiness(thread) as u32 & (wanted | (libc::EPOLLERR | libc::EPOLLHUP) as u32);
-        (events != 0 && !(wanted & libc::EPOLLET as u32 != 0 && is_stale)).then_some(events)
+        (events != 0).then_some(events)
     }
 }
 
