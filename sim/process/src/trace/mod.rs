@@ -2,6 +2,7 @@
 
 pub(crate) mod core_file;
 mod cpu;
+mod cpuid_trap;
 mod elf;
 mod page;
 mod pin;
