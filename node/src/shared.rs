@@ -7,7 +7,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::{DirLock, Fs, FsError};
 use futures::lock::Mutex;
 use storage::journal::{Journal, JournalEntry, JournalError, JournalOptions, JournalStats, SegmentId};
@@ -137,7 +136,7 @@ impl<F: Fs> SharedJournal<F> {
             if let Some(Ok(OpenJournal { journal, found })) = &*opened {
                 let first = |entries: &Vec<JournalEntry>| entries[0].segment;
                 let needed = found.iter().map(|(group, entries)| (*group, first(entries)));
-                *self.0.needed.borrow_mut() = RetainedSegments(needed.cold_collect());
+                *self.0.needed.borrow_mut() = RetainedSegments(needed.collect());
                 *self.0.journal.borrow_mut() = Some(journal.clone());
             }
         }

@@ -6,7 +6,6 @@ use std::ops::RangeInclusive;
 use std::task::Waker;
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{Address, NodeId, Time, TimerId};
 
 use crate::clock::Clock;
@@ -481,7 +480,7 @@ impl KernelState {
         self.end_incarnation(node);
         self.endpoints[node as usize].powered = false;
         let mut requests = self.requests.drain_where(|request| request.node == node);
-        requests.cold_sort_by_key(|request| request.number);
+        requests.sort_by_key(|request| request.number);
         self.digest.event(DigestEventKind::Crash, [self.now.0, self.code(node)]);
         let (digest, mut sectors) = (&mut self.digest, Vec::new());
         let report = self.disks[node as usize].power_loss(&requests, |aftermath| match aftermath {
@@ -520,7 +519,7 @@ impl KernelState {
         let node = self.index(node.into());
         let mut requests: Vec<&DiskRequest> =
             self.requests.iter().filter(|request| request.node == node).collect();
-        requests.cold_sort_by_key(|request| request.number);
+        requests.sort_by_key(|request| request.number);
         requests
     }
 

@@ -13,7 +13,6 @@ use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::task::{Context, RawWaker, RawWakerVTable, Waker};
 
 use contract::BoxedFuture;
-use contract::cold::ColdSort as _;
 
 thread_local! {
     static TASKS: Rc<RefCell<TaskTable>> = Rc::default();
@@ -240,7 +239,7 @@ impl TaskExecutor {
         // Slots depend on the thread's earlier runs, and the order of destructors must not.
         let mut waiting =
             Vec::from_iter(table.slots.iter().flatten().filter(|it| is_over(it) && !it.is_ready));
-        waiting.cold_sort_by_key(|task| (task.endpoint, task.number));
+        waiting.sort_by_key(|task| (task.endpoint, task.number));
         ended.extend(waiting.iter().map(|task| task.id));
         ended.into_iter().filter_map(|id| table.remove(id)?.future).collect()
     }

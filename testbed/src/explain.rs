@@ -7,7 +7,6 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{Seed, Time};
 use run::{RunContext, RunSpec};
 use serde::Serialize;
@@ -235,6 +234,6 @@ fn jumps(curve: &[Chance]) -> Vec<[Chance; 2]> {
         spans.retain(|[start, end]| end.at <= before.at || after.at <= start.at);
         jumps.push([before, after]);
     }
-    jumps.cold_sort_by_key(|[before, _]| before.at);
+    jumps.sort_by_key(|[before, _]| before.at);
     jumps
 }

@@ -5,7 +5,6 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use contract::cold::ColdSort as _;
 use run::commands::examine_host;
 use run::report::GuestReport;
 use serde::{Deserialize, Serialize};
@@ -63,7 +62,7 @@ fn hash(path: &Path) -> io::Result<String> {
     let mut hasher = Sha256::new();
     if path.is_dir() {
         let mut names = Vec::from_iter(fs::read_dir(path)?.flatten().map(|entry| entry.file_name()));
-        names.cold_sort();
+        names.sort();
         names.iter().for_each(|name| hasher.update([name.as_encoded_bytes(), b"/"].concat()));
     } else if path.is_file() {
         io::copy(&mut File::open(path)?, &mut hasher)?;

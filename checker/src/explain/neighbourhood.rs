@@ -4,8 +4,6 @@
 //! writers, those contents would seem never written. Among many equal writers the earliest invoked suffice, because
 //! minimisation lets optional writers take effect at any time after their invocation.
 
-use contract::cold::ColdSort as _;
-
 use crate::collections::sorting;
 use crate::parts::Interval;
 use crate::register::reads_from::{InternedOp, RegisterHistory};
@@ -80,7 +78,7 @@ pub(super) fn closest(mut near: Vec<(OperationDistance, u32)>, most: usize) -> V
         near.select_nth_unstable(most);
         near.truncate(most);
     }
-    near.cold_sort();
+    near.sort();
     near.into_iter().map(|(_, index)| index).collect()
 }
 

@@ -25,7 +25,6 @@
 use std::collections::BTreeMap;
 use std::fmt::Display;
 
-use contract::cold::ColdSort as _;
 use contract::{ClientId, EventKind, History, Outcome, Time};
 use serde_json::{Map, Value, json};
 
@@ -93,7 +92,7 @@ fn lanes<O, R>(history: &History<O, R>) -> Vec<usize> {
         }
     }
     let mut all = lives.clone();
-    all.cold_sort();
+    all.sort();
     all.dedup();
     lives.iter().map(|life| all.partition_point(|before| before < life)).collect()
 }

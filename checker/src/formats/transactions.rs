@@ -21,7 +21,6 @@
 use std::collections::BTreeSet;
 
 use contract::Time;
-use contract::cold::ColdSort as _;
 use serde_json::{Value, json};
 
 use super::initial::InitialValues;
@@ -164,7 +163,7 @@ impl Recording {
         // Among events with the same time, put invocations before returns, so that their transactions count as
         // concurrent. Exception: if a process returns and invokes again at the same time, its return stays before that
         // invocation.
-        events.cold_sort_by_key(|(time, kind, number)| (*time, *number, *kind != Kind::Invoke));
+        events.sort_by_key(|(time, kind, number)| (*time, *number, *kind != Kind::Invoke));
         let mut is_late = vec![true; events.len()];
         let mut last: SortedMap<u32, Option<(u64, usize)>> = SortedMap::default();
         for (index, (time, kind, number)) in events.iter().enumerate() {
@@ -175,7 +174,7 @@ impl Recording {
             }
         }
         let mut events: Vec<_> = events.into_iter().zip(is_late).collect();
-        events.cold_sort_by_key(|((time, ..), is_late)| (*time, *is_late));
+        events.sort_by_key(|((time, ..), is_late)| (*time, *is_late));
         let mut recorder = Recorder::new(Some(A::MODEL.to_owned()), Value::Null);
         // Processes whose last transaction has an unknown outcome.
         let mut unknown: BTreeSet<u64> = BTreeSet::new();

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use contract::cold::ColdSort as _;
 use serde::{Deserialize, Serialize};
 
 use super::level::IsolationLevel;
@@ -107,7 +106,7 @@ pub struct Report {
 impl Report {
     /// Sorts the anomalies, the most severe first.
     pub(super) fn sort(&mut self) {
-        self.anomalies.cold_sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
+        self.anomalies.sort_by_key(|anomaly| (anomaly.order, anomaly.kind));
     }
 
     /// Whether the report has no anomaly of a kind that a level forbids. That does not prove every level.

@@ -1,7 +1,5 @@
 //! Collects anomalies for any model of transactions.
 
-use contract::cold::ColdSort as _;
-
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
 use super::graph::{Dependency, Edge, EdgeList};
 use super::history::{Outcome, Transaction, TransactionSpan};
@@ -50,7 +48,7 @@ impl AnomalyCollector {
         mut replaced: Vec<(u64, V, u32)>,
         describe: impl Fn(u64, V) -> String,
     ) {
-        replaced.cold_sort();
+        replaced.sort();
         for pair in replaced.windows(2) {
             let [(key, version, a), (other_key, other_version, b)] = *pair else {
                 unreachable!("windows(2) yields pairs")
@@ -73,7 +71,7 @@ impl AnomalyCollector {
         assert_eq!(accesses.len(), self.spans.len(), "each transaction needs one read-write set");
         (0..).zip(&mut accesses).for_each(|(number, accesses)| accesses.number = number);
         accesses.retain(|accesses| self.is_committed[accesses.number as usize]);
-        accesses.cold_sort_by_key(|accesses| self.spans[accesses.number as usize].invoked);
+        accesses.sort_by_key(|accesses| self.spans[accesses.number as usize].invoked);
         TransactionsToOrder { accesses }
     }
 

@@ -3,8 +3,6 @@
 //! Each element is appended once per key, so a read lists all earlier versions in order (Elle, section 4). The longest
 //! read of a key gives its version order. Unread elements follow in an unknown order.
 
-use contract::cold::ColdSort as _;
-
 use super::anomaly::{AnomalyKind, Report};
 use super::decide::{Decision, Evidence, LevelsToSearch, Question, decide as decide_orders};
 use super::fan::FanOut;
@@ -242,7 +240,7 @@ impl<'h> ListAnalysis<'h> {
                 }));
             }
         }
-        reads.cold_sort_by_key(|(key, ..)| *key);
+        reads.sort_by_key(|(key, ..)| *key);
         // If every read of a key is a prefix of the longest read, keep only the longest. Otherwise keep all reads of
         // the key.
         let (mut kept, mut dirty) = (Vec::new(), Vec::new());

@@ -1,7 +1,5 @@
 //! Process order, real-time order and the classification of cycles, for all models of transactions.
 
-use contract::cold::ColdSort as _;
-
 use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
 use super::cycles::{CycleQuery, RwConstraint, members, shortest_cycles};
 use super::graph::{Dependency, DependencyGraph, DependencyKinds, Edge, EdgeList};
@@ -31,7 +29,7 @@ pub(super) fn report(
 /// Edges from each transaction of a process to the next.
 fn in_processes(transactions: &[TransactionSpan], is_committed: &[bool]) -> Vec<Edge> {
     let mut order: Vec<u32> = (0..transactions.len() as u32).filter(|t| is_committed[*t as usize]).collect();
-    order.cold_sort_by_key(|t| (transactions[*t as usize].process, transactions[*t as usize].invoked));
+    order.sort_by_key(|t| (transactions[*t as usize].process, transactions[*t as usize].invoked));
     let mut edges = Vec::new();
     for process in
         order.chunk_by(|a, b| transactions[*a as usize].process == transactions[*b as usize].process)

@@ -4,8 +4,6 @@
 //! the initial version comes first, and a transaction that reads a version and then writes the key installs a later
 //! one. Beyond that, a level holds if a search finds a version order that fits.
 
-use contract::cold::ColdSort as _;
-
 use super::anomaly::{AnomalyKind, Report};
 use super::decide::{Decision, Evidence, LevelsToSearch, Question, decide as decide_orders};
 use super::fan::FanOut;
@@ -202,7 +200,7 @@ impl<'h> RegisterAnalysis<'h> {
         };
         let mut unwritten: Vec<(u64, Option<u64>)> =
             self.seen.iter().filter(|seen| is_there(seen)).map(|seen| (seen.key, seen.value)).collect();
-        unwritten.cold_sort();
+        unwritten.sort();
         unwritten.dedup();
         let of_keys = unwritten.chunk_by(|a, b| a.0 == b.0).filter(|values| values.len() == 1);
         let start: Vec<(u64, Option<u64>)> = of_keys.map(|values| values[0]).collect();
@@ -272,7 +270,7 @@ impl<'h> RegisterAnalysis<'h> {
             in_time.add(of_key[0].key, &members, self.findings.spans());
             writers.push((of_key[0].key, FanOut::new(members, &mut edges)));
         }
-        following.cold_sort();
+        following.sort();
         for ExternalRead { key, value, reader, is_first, .. } in
             self.seen.iter().filter(|seen| seen.is_version)
         {
@@ -348,7 +346,7 @@ struct WritersInTimeOrder {
 impl WritersInTimeOrder {
     fn add(&mut self, key: u64, writers: &[(u32, u64)], spans: &[TransactionSpan]) {
         let mut writers = writers.to_vec();
-        writers.cold_sort_by_key(|(writer, _)| spans[*writer as usize].invoked);
+        writers.sort_by_key(|(writer, _)| spans[*writer as usize].invoked);
         let first = self.by_process.len();
         let process = |writer: u32| u64::from(spans[writer as usize].process);
         self.by_process.extend((0..).zip(&writers).map(|(at, (writer, _))| (key, process(*writer), at)));

@@ -2,7 +2,6 @@
 
 use std::fmt;
 
-use contract::cold::ColdSort as _;
 use serde_json::Value;
 
 use super::answer::Datum;
@@ -173,7 +172,7 @@ fn balances(value: &Value) -> Result<Vec<(Datum, Option<i64>)>, Expected> {
         Value::Array(pairs) => pairs.iter().map(pair).collect::<Result<_, _>>()?,
         _ => return Err(wrong()),
     };
-    balances.cold_sort();
+    balances.sort();
     Ok(balances)
 }
 

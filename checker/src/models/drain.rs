@@ -12,7 +12,6 @@
 use std::collections::BTreeMap;
 
 use contract::OpId;
-use contract::cold::ColdSort as _;
 use serde_json::Value;
 
 use super::answer::Answer;
@@ -98,7 +97,7 @@ impl Expansion {
                 }
             }
         }
-        expander.placed.cold_sort_by_key(|placed| placed.position);
+        expander.placed.sort_by_key(|placed| placed.position);
         let mut recorder = Recorder::new(None, recording.initial.clone());
         let mut origins = Vec::new();
         for PlacedRecord { origin, record, .. } in expander.placed {

@@ -11,7 +11,6 @@
 //! `set-full` ignores elements of the second kind, but its `set` does not.
 
 use contract::OpId;
-use contract::cold::ColdSort as _;
 
 use super::answer::{Answer, Datum};
 use super::erased::{ErasedOp, ErasedRet, ErasedState, answer};
@@ -58,7 +57,7 @@ pub fn judge(recording: &Recording) -> Result<JudgedSets, FormatError> {
     if parts.iter().any(|part| part.keys.is_empty()) {
         let mut reads: Vec<SetOperation<'_>> =
             parts.iter().flat_map(|part| &part.operations).copied().collect();
-        reads.cold_sort_by_key(|read| read.end);
+        reads.sort_by_key(|read| read.end);
         let answered = reads.len();
         parts = vec![Part::new(Vec::new(), reads, answered).with_history(history.events())];
     }

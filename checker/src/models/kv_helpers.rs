@@ -24,7 +24,6 @@
 //! it is blind only if no cas failed.
 
 use contract::Bytes;
-use contract::cold::ColdSort as _;
 use contract::kv::{Op, Ret};
 
 use super::kv::Kv;
@@ -130,7 +129,7 @@ pub(super) fn goals<'h>(part: &Part<'h, Kv>) -> Goals<'h, Bytes> {
             _ => {}
         }
     }
-    goals.cold_sort();
+    goals.sort();
     goals.dedup();
     let expects = |operation: &KvOperation<'h>| match operation.op {
         Op::Cas { key, expected: Some(expected), value } => Some((key, expected, value)),
@@ -149,7 +148,7 @@ pub(super) fn goals<'h>(part: &Part<'h, Kv>) -> Goals<'h, Bytes> {
             !leads
         });
     }
-    goals.cold_sort();
+    goals.sort();
     let found = goals.into_iter().map(|(key, value)| (key, Content::Bytes(value))).collect();
     Goals { found, refused }
 }

@@ -4,7 +4,6 @@
 //! for every order.
 
 use contract::Bytes;
-use contract::cold::ColdSort as _;
 use contract::kv::{Op, Ret};
 
 use super::kv::Kv;
@@ -48,7 +47,7 @@ pub(super) fn reason(part: &Part<'_, Kv>, initial: &Kv, failing: usize) -> Optio
         (Op::Scan { from, to }, Ret::Pairs(pairs)) => {
             let mut keys: Vec<&Bytes> = part.keys.iter().chain(pairs.iter().map(|(key, _)| key)).collect();
             keys.retain(|key| from <= *key && *key < to);
-            keys.cold_sort();
+            keys.sort();
             keys.dedup();
             keys.truncate(8 + SEARCHED_OPERATIONS_MAX / part.operations.len());
             keys.into_iter().find_map(|key| {

@@ -3,7 +3,6 @@
 //! Each reason is proved from the operations' intervals alone, so it holds for every order.
 
 use contract::OpId;
-use contract::cold::ColdSort as _;
 
 use super::answer::{Answer, Datum};
 use super::log::Op;
@@ -124,8 +123,8 @@ impl<'l, 'h> LogHistoryView<'l, 'h> {
         let mut there: Vec<(&Datum, Option<&LogOperation<'h>>)> =
             self.initial.iter().map(|element| (element, None)).collect();
         there.extend(self.appends(reader).map(|(append, element)| (element, Some(append))));
-        shown.cold_sort();
-        there.cold_sort_by_key(|(element, _)| *element);
+        shown.sort();
+        there.sort_by_key(|(element, _)| *element);
         for same in shown.chunk_by(|a, b| a == b) {
             let low = there.partition_point(|(element, _)| *element < same[0]);
             let count = there[low..].iter().take_while(|(element, _)| *element == same[0]).count();

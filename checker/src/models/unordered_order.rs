@@ -7,8 +7,6 @@
 //!
 //! *Gap* `g` is the time between the events `g` and `g + 1`.
 
-use contract::cold::ColdSort as _;
-
 use super::answer::Answer;
 use super::any_of::AnyOf;
 use super::erased::{ErasedState, answer};
@@ -150,7 +148,7 @@ fn ordered(part: &Part<'_, ErasedState>, stays: &[Stay], empties: &[usize]) -> D
         let because = format!("{since}, and since then the queue cannot have been empty");
         return refuted(part, index, "not-empty", &because, enqueue);
     }
-    turns.cold_sort();
+    turns.sort();
     Decided::Ordered(turns.into_iter().map(|(_, _, index)| index as u32).collect())
 }
 

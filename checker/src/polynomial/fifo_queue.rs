@@ -21,8 +21,6 @@
 use std::cmp::Reverse;
 use std::collections::{BinaryHeap, VecDeque};
 
-use contract::cold::ColdSort as _;
-
 use crate::collections::sorting;
 use crate::parts::{Interval, NEVER};
 use crate::polynomial::bisection::{OrderResult, first_unorderable};
@@ -231,7 +229,7 @@ impl<'r> QueueHistory<'r> {
     fn check_overtaking(&self, lifetimes: &[ElementLifetime], certain: usize) -> Result<(), QueueViolation> {
         let mut by_call: Vec<&ElementLifetime> =
             lifetimes.iter().filter(|lifetime| lifetime.to != FAR).collect();
-        by_call.cold_sort_by_key(|lifetime| lifetime.call);
+        by_call.sort_by_key(|lifetime| lifetime.call);
         let mut came = lifetimes.iter().peekable();
         let mut last: Option<&ElementLifetime> = None;
         for second in by_call {
@@ -291,7 +289,7 @@ impl<'r> QueueHistory<'r> {
             }
             empty.push((moment, index));
         }
-        empty.cold_sort();
+        empty.sort();
         Ok(empty)
     }
 
@@ -357,7 +355,7 @@ impl<'r> QueueHistory<'r> {
 /// earliest is chosen.
 fn queue(lifetimes: &[ElementLifetime]) -> Vec<ElementLifetime> {
     let mut by_call: Vec<u32> = (0..lifetimes.len() as u32).collect();
-    by_call.cold_sort_by_key(|at| lifetimes[*at as usize].call);
+    by_call.sort_by_key(|at| lifetimes[*at as usize].call);
     let mut by_call = by_call.into_iter().peekable();
     let mut is_out = vec![false; lifetimes.len()];
     let mut first = 0;

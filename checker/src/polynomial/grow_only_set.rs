@@ -5,8 +5,6 @@
 //! each element it shows have been invoked. No order exists if the read has returned by then, or if the add of an
 //! element it lacks has. Otherwise the result is a valid order.
 
-use contract::cold::ColdSort as _;
-
 use crate::parts::Interval;
 use crate::polynomial::bisection::{OrderResult, first_unorderable};
 
@@ -91,7 +89,7 @@ impl SetHistory<'_> {
             SetOp::Add(_) => None,
         });
         let mut reads: Vec<_> = reads.collect();
-        reads.cold_sort_by_key(|(count, call, index, _)| (*count, *call, *index));
+        reads.sort_by_key(|(count, call, index, _)| (*count, *call, *index));
         // For each element, the number of the first read in `reads` that contains the element. Reads are numbered from
         // 1, and 0 marks an initial element.
         let mut since: Vec<u32> = vec![NOBODY; self.elements];

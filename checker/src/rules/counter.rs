@@ -1,8 +1,6 @@
 //! An eventually consistent counter. Each final read must be the sum of all acknowledged adds, and of some of those
 //! with an unknown outcome. Other reads are free.
 
-use contract::cold::ColdSort as _;
-
 use super::exchange::{Exchange, unlike};
 use crate::formats::{FormatError, Kind, Record, Recording};
 use crate::judge::{Exhausted, Resource, Verdict};
@@ -51,7 +49,7 @@ pub(super) fn judge(recording: &Recording, exchanges: &[Exchange<'_>]) -> Result
 
 fn with_optional(mut sums: Vec<(i128, i128)>, delta: i128) -> Vec<(i128, i128)> {
     sums.extend(sums.clone().into_iter().map(|(low, high)| (low + delta, high + delta)));
-    sums.cold_sort();
+    sums.sort();
     sums.dedup_by(|next, kept| {
         let touches = next.0 <= kept.1 + 1;
         if touches {

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use contract::OpId;
-use contract::cold::{ColdCollect as _, ColdSort as _};
 use serde_json::Value;
 
 use crate::explain::{Violation, format_time, short};
@@ -43,8 +42,7 @@ impl<'r> Exchange<'r> {
     /// The answered [final reads](super).
     pub(super) fn final_reads(all: &[Self]) -> Vec<Self> {
         let after_adds = all.iter().rposition(|it| it.call.f != "read").map_or(0, |last| last + 1);
-        let last: BTreeMap<_, _> =
-            all[after_adds..].iter().map(|read| (read.call.process, *read)).cold_collect();
+        let last: BTreeMap<_, _> = all[after_adds..].iter().map(|read| (read.call.process, *read)).collect();
         last.into_values().filter(|read| read.answer().is_some()).collect()
     }
 
@@ -92,7 +90,7 @@ impl<'r> Exchange<'r> {
     /// The verdict that this operation breaks a rule. `claim` follows the operation in a sentence, and names `others`.
     pub(super) fn breaks(&self, (check, kind): (&str, &str), claim: &str, others: &[&Self]) -> Verdict {
         let mut shown = [&[self], others].concat();
-        shown.cold_sort_by_key(|it| it.id);
+        shown.sort_by_key(|it| it.id);
         shown.dedup_by_key(|it| it.id);
         let line = |it: &&Self| format!("{} {}", if it.id == self.id { '>' } else { ' ' }, it.line());
         Verdict::Violation(Violation {

@@ -12,7 +12,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound::Excluded;
 
-use contract::cold::ColdCollect as _;
 use serde_json::Value;
 
 use super::exchange::{Exchange, unlike};
@@ -165,7 +164,7 @@ fn check_order(
 /// Maelstrom's last `assign` has numbers where its sends have strings. So its final polls fetch nothing, and prove nothing.
 fn check_delivery(logs: &Logs<'_>, exchanges: &[Exchange<'_>]) -> Result<(), Box<Verdict>> {
     let last = exchanges.iter().rfind(|it| it.call.f == "assign").and_then(|it| it.call.value.as_array());
-    let assigned: BTreeSet<_> = last.into_iter().flatten().map(Value::to_string).cold_collect();
+    let assigned: BTreeSet<_> = last.into_iter().flatten().map(Value::to_string).collect();
     let is_assigned = |sent: &Sighting<'_>| assigned.contains(&sent.source.call.value[0][1].to_string());
     let unpolled = logs.values().filter_map(|log| {
         let mut rest = log.values().skip_while(|seen| seen.is_polled());

@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use serde_json::Value;
 
 use super::exchange::Exchange;
@@ -117,7 +116,7 @@ impl SetStatistics {
                 statistics.lost += usize::from(last_absent.is_some_and(|read| known.returned < read.invoked));
             }
         }
-        statistics.stable_latencies.cold_sort();
+        statistics.stable_latencies.sort();
         statistics
     }
 

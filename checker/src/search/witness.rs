@@ -3,7 +3,6 @@
 //! A simulator knows the order in which a service applied its operations. If that order explains the history, the
 //! history is linearizable and no search is needed.
 
-use contract::cold::ColdSort as _;
 use contract::{History, OpId};
 
 use crate::parts::{Malformed, Operation, operations};
@@ -43,7 +42,7 @@ pub fn witness<S: Spec>(
     let key = |op| if let Keys::One(key) = S::keys(op) { Some(key) } else { None };
     if steps.len() >= SORTED_FROM && steps.iter().all(|(op, _)| key(*op).is_some()) {
         // Operations on different keys commute. In the order of the keys, a sorted state grows only at its end.
-        steps.cold_sort_by_key(|(op, _)| key(*op));
+        steps.sort_by_key(|(op, _)| key(*op));
     }
     let mut state = initial.clone();
     let is_complete = left.iter().flatten().all(|operation| !operation.is_answered());

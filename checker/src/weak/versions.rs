@@ -5,8 +5,6 @@
 
 use std::collections::VecDeque;
 
-use contract::cold::ColdSort as _;
-
 use crate::collections::sorting;
 use crate::parts::Operation;
 use crate::register::reads_from::{InternedOp, RegisterHistory, ValueSource, sources};
@@ -64,13 +62,13 @@ pub(super) fn by_key<'h, S: Spec>(
             }
             touched => {
                 let mut shown = S::shown(op, ret?)?;
-                shown.cold_sort_by(|(a, _), (b, _)| a.cmp(b));
+                shown.sort_by(|(a, _), (b, _)| a.cmp(b));
                 keys.extend(shown.iter().map(|(key, _)| key.clone()));
                 several.push((at, call, touched, shown));
             }
         }
     }
-    keys.cold_sort();
+    keys.sort();
     keys.dedup();
     let mut touches: Vec<Vec<KeyEffect<'h>>> = vec![Vec::new(); keys.len()];
     for (key, touch) in single {

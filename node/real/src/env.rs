@@ -8,7 +8,6 @@ use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{Address, Env, GroupId, NodeId, Packet, Request, Response, StreamId, Time, TimerId};
 use futures::FutureExt;
 use protocols::any::AnyMessage;
@@ -95,7 +94,7 @@ impl RealEnv {
     /// This node and its connected peers, in ascending order.
     pub(crate) fn reachable(&self) -> Vec<NodeId> {
         let mut servers = Vec::from_iter(self.connected().chain([self.me]));
-        servers.cold_sort();
+        servers.sort();
         servers
     }
 

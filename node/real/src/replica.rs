@@ -4,7 +4,6 @@
 
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::placement::Assignment;
 use contract::{Bugs, Channel, Cluster, GroupId, Membership, NodeId, ProtocolOptions, Replica};
 use node::{HostOptions, PlacedSetup, ReplicaFactory, Server, Setup};
@@ -86,11 +85,7 @@ impl Protocol {
     fn options_with(given: &Map<String, Value>, log_entries: u64) -> Map<String, Value> {
         let entries = given.get("snapshot-entries").and_then(Value::as_u64).unwrap_or(log_entries);
         let defaults = [("snapshot-entries", entries), ("keep-entries", entries / 2)];
-        defaults
-            .into_iter()
-            .map(|(key, value)| (key.to_owned(), value.into()))
-            .chain(given.clone())
-            .cold_collect()
+        defaults.into_iter().map(|(key, value)| (key.to_owned(), value.into())).chain(given.clone()).collect()
     }
 }
 

@@ -17,7 +17,6 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
-use contract::cold::ColdCollect as _;
 use contract::{Bugs, GroupId};
 use serde::{Deserialize, Serialize};
 
@@ -103,7 +102,7 @@ impl RegionReports {
         weight: impl Fn(&'a Region) -> u64,
         bugs: Bugs,
     ) -> BTreeMap<GroupId, u64> {
-        let mut loads: BTreeMap<GroupId, u64> = self.groups.iter().map(|group| (*group, 0)).cold_collect();
+        let mut loads: BTreeMap<GroupId, u64> = self.groups.iter().map(|group| (*group, 0)).collect();
         for region in regions {
             let load = loads.entry(region.group).or_default();
             let weight = weight(region);

@@ -6,7 +6,6 @@
 //! - A key's version only grows, so a late or duplicate request changes nothing. This is why a data group remembers the
 //!   spans that it gave away.
 
-use contract::cold::ColdSort as _;
 use contract::{Bytes, GroupId};
 use serde::{Deserialize, Serialize};
 
@@ -95,7 +94,7 @@ impl SpanTable {
             all.extend(known.span.without(&new.span).into_iter().map(part));
         }
         all.push(new);
-        all.cold_sort_by(|a, b| a.span.start.cmp(&b.span.start));
+        all.sort_by(|a, b| a.span.start.cmp(&b.span.start));
         self.0 = all;
         self.check();
     }

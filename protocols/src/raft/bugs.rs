@@ -4,7 +4,6 @@
 
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{Bug, Bugs, Effects, Index, Mark, NodeId, Token};
 
 use super::message::Message;
@@ -312,7 +311,7 @@ pub(super) fn echoed_by_members(raft: &Raft, correct: u64) -> u64 {
     }
     let leading = raft.leading();
     let mut rounds = Vec::from_iter(leading.peers.iter().map(|peer| peer.round).chain([leading.reads.round]));
-    rounds.cold_sort_by(|one, other| other.cmp(one));
+    rounds.sort_by(|one, other| other.cmp(one));
     rounds[raft.log.membership().voters.len() / 2]
 }
 

@@ -19,7 +19,6 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use contract::cold::ColdSort as _;
 use contract::{Effect, Effects, Membership, NodeId, Payload, Rejection, RequestId};
 
 use super::options::ChangeMode;
@@ -215,7 +214,7 @@ impl Raft {
                 leading.peers.push(FollowerProgress::new(peer, last));
             }
         }
-        leading.peers.cold_sort_by_key(|progress| progress.peer);
+        leading.peers.sort_by_key(|progress| progress.peer);
     }
 }
 

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use contract::cold::ColdCollect as _;
 use contract::{Effect, Effects, Epoch, Index, NodeId, Rejection, RequestId};
 
 use super::log::Suffix;
@@ -59,7 +58,7 @@ impl Vr {
         assert!(self.takes_part(), "a recovering replica or non-member cannot start a view change");
         self.view = view;
         let me = self.cluster.me;
-        let joined = std::iter::once((me, self.starts.of(me))).cold_collect();
+        let joined = std::iter::once((me, self.starts.of(me))).collect();
         self.enter(Status::Changing(ViewChange { joined, ..ViewChange::default() }), fx);
         self.arm_heartbeat_timer(fx);
         self.call_for_view(fx);

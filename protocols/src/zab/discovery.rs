@@ -6,7 +6,6 @@
 
 use std::collections::BTreeSet;
 
-use contract::cold::ColdCollect as _;
 use contract::{Effect, Effects, Epoch, NodeId, Token};
 
 use super::learner::{EpochPromise, Learner, LearnerState};
@@ -30,7 +29,7 @@ impl Zab {
         self.role = RoleState::Leading(LeaderState {
             vote,
             stage: LeaderStage::Connecting,
-            learners: learners.cold_collect(),
+            learners: learners.collect(),
             own: None,
             first: self.log.last().index.next(),
             reads: ReadQueue::default(),

@@ -15,7 +15,6 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use contract::cold::ColdCollect as _;
 use contract::{BoxedFuture, Bytes, boxed};
 use futures::future::join_all;
 use protocols::percolator::{Mutation, MutationKind, Prewrite, Ret, ShardOp, Timestamp};
@@ -82,7 +81,7 @@ impl Transaction {
     fn take_mutations(&mut self) -> Mutations {
         let read = self.reads.keys().filter(|_| self.database.locks_reads());
         let mut mutations: Mutations =
-            read.chain(&self.acquired).map(|key| (key.clone(), MutationKind::Lock)).cold_collect();
+            read.chain(&self.acquired).map(|key| (key.clone(), MutationKind::Lock)).collect();
         let kind = |value: Option<Bytes>| value.map_or(MutationKind::Delete, MutationKind::Put);
         mutations.extend(std::mem::take(&mut self.writes).into_iter().map(|(key, value)| (key, kind(value))));
         mutations

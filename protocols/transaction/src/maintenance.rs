@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use contract::cold::ColdCollect as _;
 use contract::{BoxedFuture, GroupId, Order, Time, boxed};
 use protocols::percolator::{
     Region, Ret, SCHEDULER, SchedulerOp, ShardOp, Span, StoreOp, StoreRet, Timestamp,
@@ -60,8 +59,7 @@ impl Database {
             if !bugs::skips_lock_resolution(self.options.bugs) {
                 self.resolve_all(until).await?;
             }
-            let mut groups: BTreeSet<GroupId> =
-                self.regions().iter().map(|region| region.group).cold_collect();
+            let mut groups: BTreeSet<GroupId> = self.regions().iter().map(|region| region.group).collect();
             groups.extend(extra_groups);
             for group in groups {
                 self.collect_batch(group, safepoint, until).await?;
@@ -79,7 +77,7 @@ impl Database {
     ) -> BoxedFuture<'_, Result<(), RequestTimeout>> {
         boxed(|| async move {
             let until = || self.now() + timeout;
-            for group in self.regions().iter().map(|region| region.group).cold_collect::<BTreeSet<_>>() {
+            for group in self.regions().iter().map(|region| region.group).collect::<BTreeSet<_>>() {
                 while self.ask_group(group, StoreOp::IsCollecting, until()).await?
                     == StoreRet::Collecting(true)
                 {

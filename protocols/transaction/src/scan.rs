@@ -1,6 +1,5 @@
 //! Reads of a span, region by region and page by page, and their validation.
 
-use contract::cold::ColdSort as _;
 use contract::{BoxedFuture, Bytes, Order, Time, boxed};
 use protocols::percolator::{RangeOp, Region, Ret, RowFilter, ShardOp, Span, StoreOp, StoreRet, Timestamp};
 
@@ -41,7 +40,7 @@ pub(crate) fn through(span: &Span, order: Order, last: &Bytes) -> Span {
 
 /// The same keys in as few spans as possible.
 pub(crate) fn merged(mut spans: Vec<Span>) -> Vec<Span> {
-    spans.cold_sort();
+    spans.sort();
     spans.dedup_by(|next, kept| {
         let touches = kept.end.as_ref().is_none_or(|end| next.start <= *end);
         if touches && !kept.covers(next) {

@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 
-use contract::cold::ColdSort as _;
 use contract::{BoxedFuture, Time, boxed};
 use protocols::percolator::{
     Layout, PlacementOp, Region, Ret, SCHEDULER, SchedulerOp, ShardOp, StoreOp, StoreRet,
@@ -37,7 +36,7 @@ impl Database {
             let Some(layout) = self.layout(until).await? else { return Ok(()) };
             let is_due = |bytes: u64| bytes > region_bytes && bytes <= SPLIT_BYTES_MAX;
             let mut large = Vec::from_iter(layout.groups().filter(|(.., bytes)| is_due(*bytes)));
-            large.cold_sort_by_key(|(.., bytes)| Reverse(*bytes));
+            large.sort_by_key(|(.., bytes)| Reverse(*bytes));
             for region in large.iter().filter_map(|(group, ..)| regions.iter().find(|it| it.group == *group))
             {
                 let (version, op) = (region.version, ShardOp::Middle { span: region.span.clone() });

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::num::NonZeroUsize;
 use std::ops::Bound;
 
-use contract::cold::ColdSort as _;
 use contract::{BoxedFuture, Bytes, Order, Time, boxed};
 use protocols::percolator::{Ret, RowFilter, ShardOp, Span, Timestamp};
 
@@ -79,7 +78,7 @@ impl Database {
             };
             if self.options.mode == CommitMode::Pessimistic && !keys.is_empty() {
                 transaction.acquired = keys.to_vec();
-                transaction.acquired.cold_sort();
+                transaction.acquired.sort();
                 transaction.acquired.dedup();
                 if let Err(failed) = transaction.acquire().await {
                     transaction.rollback();

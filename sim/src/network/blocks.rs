@@ -1,6 +1,5 @@
 //! Blocked links: partitions drop messages, and clogs hold them.
 
-use contract::cold::ColdSort as _;
 use contract::{Address, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -169,7 +168,7 @@ impl LinkBlockages {
 /// If a node is in two groups.
 pub(crate) fn between(groups: &[Vec<NodeId>]) -> Vec<Links> {
     let mut members: Vec<NodeId> = groups.iter().flatten().copied().collect();
-    members.cold_sort();
+    members.sort();
     let twice = members.windows(2).find(|pair| pair[0] == pair[1]);
     assert!(twice.is_none(), "a node is in two groups of a partition: {twice:?}");
     Links::between_groups(groups)

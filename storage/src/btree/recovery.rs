@@ -10,7 +10,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::{Bug, Bugs, EngineError, EngineStats, File, Fs, OpenMode, TornTail};
 use futures::lock::Mutex;
 
@@ -43,7 +42,7 @@ pub(super) async fn open<F: Fs>(
     })
     .await?;
     let has = |name: &str| names.iter().any(|other| other == name);
-    let logs: BTreeSet<u64> = names.iter().filter_map(|name| numbered(name, ".wal")).cold_collect();
+    let logs: BTreeSet<u64> = names.iter().filter_map(|name| numbered(name, ".wal")).collect();
     for unfinished in names.iter().filter(|name| name.ends_with(NEW)) {
         fs.remove(&format!("{dir}/{unfinished}")).await?;
     }
@@ -228,7 +227,7 @@ async fn commit_again<F: Fs>(
         offset: 0,
         what,
     })?;
-    let replaced: BTreeSet<PageNo> = before.iter().map(Page::no).cold_collect();
+    let replaced: BTreeSet<PageNo> = before.iter().map(Page::no).collect();
     let mut pages = Vec::new();
     for no in (0..header.pages()).map(PageNo).filter(|no| header.is_used(*no)) {
         if !replaced.contains(&no) && earlier.is_used(no) {

@@ -14,7 +14,6 @@
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::{Bug, EngineError, File, Fs, OpenMode};
 
 use super::BTree;
@@ -58,11 +57,7 @@ pub(super) fn fill_sector(position: u64, payload_from: usize, buffer: &mut Vec<u
 impl<F: Fs> RollbackJournal<F> {
     /// `fixed` holds the fixed pages as stored in the data file.
     pub(super) fn new(fixed: Vec<Page>) -> Self {
-        Self {
-            file: None,
-            reserved: 0,
-            fixed: fixed.into_iter().map(|page| (page.no(), page)).cold_collect(),
-        }
+        Self { file: None, reserved: 0, fixed: fixed.into_iter().map(|page| (page.no(), page)).collect() }
     }
 }
 

@@ -4,7 +4,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::{EngineError, EngineStats, Fs, OpenMode};
 use futures::lock::Mutex;
 
@@ -228,7 +227,7 @@ async fn remove_orphans<F: Fs>(
     merged: Option<u64>,
     kept: &BTreeSet<u64>,
 ) -> Result<(), EngineError> {
-    let merged: BTreeSet<u64> = merged.into_iter().cold_collect();
+    let merged: BTreeSet<u64> = merged.into_iter().collect();
     let mut orphans = Vec::new();
     orphans.extend(files.plain.difference(kept).map(|number| name(*number, SegmentKind::Plain.suffix())));
     orphans

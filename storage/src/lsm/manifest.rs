@@ -27,7 +27,6 @@
 
 use std::rc::Rc;
 
-use contract::cold::ColdSort as _;
 use contract::{Bug, Bugs, EngineError, File, Fs, FsError, OpenMode, TornTail};
 
 use super::table::TableMeta;
@@ -196,8 +195,8 @@ impl<F: Fs> Manifest<F> {
             return corrupt("an edit is missing");
         }
         let mut named: Vec<_> = state.added.iter().map(|(level, meta)| (*level, meta.number)).collect();
-        named.cold_sort();
-        tables.cold_sort();
+        named.sort();
+        tables.sort();
         if named != tables { corrupt("edits lead to other tables") } else { Ok(end) }
     }
 

@@ -4,7 +4,6 @@ use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::{EngineError, Fs, TornTail};
 use futures::lock::Mutex;
 
@@ -32,7 +31,7 @@ struct FileNumbers {
 
 impl FileNumbers {
     fn of(names: &[String]) -> Self {
-        let of = |suffix| names.iter().filter_map(move |name| paths::numbered(name, suffix)).cold_collect();
+        let of = |suffix| names.iter().filter_map(move |name| paths::numbered(name, suffix)).collect();
         let [tables, logs, manifests] = SUFFIXES.map(of);
         Self { tables, logs, manifests }
     }
@@ -154,7 +153,7 @@ async fn remove_orphans<F: Fs>(
     files: &FileNumbers,
     edit: &ManifestEdit,
 ) -> Result<(), EngineError> {
-    let live: BTreeSet<u64> = edit.added.iter().map(|(_, meta)| meta.number).cold_collect();
+    let live: BTreeSet<u64> = edit.added.iter().map(|(_, meta)| meta.number).collect();
     for number in &files.manifests {
         fs.remove(&manifest::path(dir, *number)).await?;
     }

@@ -8,7 +8,6 @@
 
 use std::rc::Rc;
 
-use contract::cold::ColdSort as _;
 use contract::{EngineError, Fs};
 
 use super::LsmOptions;
@@ -82,9 +81,9 @@ impl<F: Fs> TableSet<F> {
             assert!(table.meta.smallest < table.meta.end, "a key range must start before its end");
             levels[*level].push(Rc::clone(table));
         }
-        levels[0].cold_sort_by_key(|table| table.meta.number);
+        levels[0].sort_by_key(|table| table.meta.number);
         for level in levels[1..].iter_mut().filter(|level| level.len() > 1) {
-            level.cold_sort_by(|a, b| a.meta.smallest.cmp(&b.meta.smallest));
+            level.sort_by(|a, b| a.meta.smallest.cmp(&b.meta.smallest));
         }
         let single = levels[0].iter().rev().map(|table| vec![Rc::clone(table)]);
         let deeper = levels[1..].iter().filter(|level| !level.is_empty()).cloned();

@@ -6,7 +6,6 @@ use std::hash::Hash;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{Address, GroupId, LogShape, NodeId, Replica, Time, WireSize};
 use sim::{Event, World, WorldConfig};
 use timeline::{Blame, Recorder};
@@ -349,7 +348,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let (digest, simulated) = (world.digest(), world.now());
         let (mut fired, extent) = (nemesis.fired().to_vec(), nemesis.extent());
         fired.extend(system.fired());
-        fired.cold_sort_by_key(|fired| fired.at);
+        fired.sort_by_key(|fired| fired.at);
         let lost_writes = system.lost_writes();
         let disks = (1..=spec.world.nodes)
             .filter(|_| keep_disks)

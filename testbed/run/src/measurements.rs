@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use contract::Time;
-use contract::cold::ColdCollect as _;
 
 use crate::measure::{self, Claim, Sample, TimingLog, Window};
 use crate::spec::RunSpec;
@@ -45,6 +44,6 @@ impl Measurements {
 
     /// The values of all measures, by their names.
     pub fn all(&self) -> BTreeMap<&'static str, f64> {
-        measure::described().filter_map(|(name, _)| Some((name, self.value(name)?))).cold_collect()
+        measure::described().filter_map(|(name, _)| Some((name, self.value(name)?))).collect()
     }
 }

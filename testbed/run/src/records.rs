@@ -8,7 +8,6 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use checker::isolation::{self, Transaction, lists, registers};
-use contract::cold::ColdSort as _;
 use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, GroupId, History, OpId, Outcome, Time};
 use hdrhistogram::Histogram;
@@ -378,8 +377,8 @@ impl Records {
         for (client, (began, possible_writes)) in std::mem::take(&mut self.open) {
             self.transactions.add(client, (began, began), isolation::Outcome::Unknown, possible_writes);
         }
-        self.transactions.lists.cold_sort_by_key(|transaction| transaction.invoked);
-        self.transactions.registers.cold_sort_by_key(|transaction| transaction.invoked);
+        self.transactions.lists.sort_by_key(|transaction| transaction.invoked);
+        self.transactions.registers.sort_by_key(|transaction| transaction.invoked);
     }
 }
 

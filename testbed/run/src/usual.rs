@@ -7,7 +7,6 @@
 
 use std::fmt;
 
-use contract::cold::ColdSort as _;
 use serde::Serialize;
 
 use crate::measure::Claim;
@@ -108,7 +107,7 @@ pub fn values(measurements: &Measurements) -> Vec<f64> {
 pub fn learn(runs: &[Vec<f64>]) -> Vec<UsualClaim> {
     let of_subject = |(index, subject): (usize, (&str, &str))| {
         let mut values = Vec::from_iter(runs.iter().map(|run| run[index]).filter(|value| value.is_finite()));
-        values.cold_sort_by(f64::total_cmp);
+        values.sort_by(f64::total_cmp);
         let least = *values.iter().find(|value| **value > 0.0)?;
         let is_cost = index < COSTS.len();
         // Work that fewer than half of the runs do is still missed if none does it.

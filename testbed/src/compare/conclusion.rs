@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use contract::cold::ColdCollect as _;
 use serde::Serialize;
 
 use super::{Difference, Estimate, Outcome};
@@ -98,10 +97,8 @@ impl Variants {
             let (overload, sentence) = self.saturation();
             return Conclusion { sentence, best: BTreeMap::new(), overload };
         }
-        let best = rankings
-            .iter()
-            .map(|(metric, (leading, _))| (METRICS[*metric].name, names(leading)))
-            .cold_collect();
+        let best =
+            rankings.iter().map(|(metric, (leading, _))| (METRICS[*metric].name, names(leading))).collect();
         let mut groups: Vec<(&[usize], Vec<String>)> = Vec::new();
         for (metric, (leading, beaten)) in rankings.iter().take(NAMED_MAX) {
             let Metric { name, unit, .. } = METRICS[*metric];

@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use contract::cold::{ColdCollect as _, ColdSort as _};
 use contract::{NodeId, Time};
 use rand::Rng;
 use rand::seq::IndexedRandom;
@@ -79,7 +78,7 @@ impl FaultPlanner<'_> {
         }
         // Sort by start time, and put faults that wait for a condition last. The sort is stable, so ties keep the
         // scenario's order.
-        faults.cold_sort_by_key(|entry| entry.time().unwrap_or(Time::FAR));
+        faults.sort_by_key(|entry| entry.time().unwrap_or(Time::FAR));
         let mut taken = BTreeSet::new();
         for fault in faults.iter_mut().filter_map(ScheduleEntry::fault_mut) {
             let hashed = hash(&fault.name);
@@ -142,8 +141,8 @@ impl FaultPlanner<'_> {
         let action = Action {
             kind: spec.kind,
             aim: spec.aim.resolved(cast, &mut stream(whom)),
-            measures: measures.map(|(m, draw)| (*m, fixed(draw, &mut stream(m.name())))).cold_collect(),
-            settings: settings.map(|(s, draw)| (*s, fixed(draw, &mut stream(s.name())))).cold_collect(),
+            measures: measures.map(|(m, draw)| (*m, fixed(draw, &mut stream(m.name())))).collect(),
+            settings: settings.map(|(s, draw)| (*s, fixed(draw, &mut stream(s.name())))).collect(),
             lasts: spec.lasts.as_ref().map(cut),
         };
         Some(PlannedFault { id: 0, name, trigger: Trigger::At(at), action })
@@ -260,7 +259,7 @@ pub(crate) fn usual(kind: Kind, lasts: &Draw<Duration>, state_aware: bool, rng: 
         Scope::Nodes => Targets::Nodes(vec![someone]),
     };
     let word = |(setting, words): &(_, &'static [_])| (*setting, Draw::OneOf(words.to_vec()));
-    let settings = info.settings.iter().map(word).cold_collect();
+    let settings = info.settings.iter().map(word).collect();
     let lasts = (info.length != Length::Instant).then(|| lasts.clone());
     let mut action = Action { kind, aim, measures: kind.usual(), settings, lasts };
     kind.in_swarm(&mut action, rng);
@@ -324,7 +323,7 @@ pub(crate) fn thinned(mut faults: Vec<PlannedFault>, mut ends: Vec<Time>, at_onc
         Trigger::At(at) => Some(at),
         Trigger::When { .. } | Trigger::Nth(_) => None,
     };
-    faults.cold_sort_by_key(|fault| begin(fault).unwrap_or(Time::FAR));
+    faults.sort_by_key(|fault| begin(fault).unwrap_or(Time::FAR));
     faults.retain(|fault| {
         let (Some(at), Some(lasts)) = (begin(fault), &fault.action.lasts) else { return true };
         ends.retain(|end| *end > at);

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use contract::cold::ColdCollect as _;
 use run::commands::{self, NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, TemplateError};
 use run::spec::{ClientProtocol, ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
 
@@ -221,7 +220,7 @@ impl TemplateReader<'_> {
             .0
             .iter()
             .map(|(name, text)| (self.checked(name, Template::parse), self.checked(text, Template::parse)))
-            .cold_collect()
+            .collect()
     }
 
     fn node(&mut self, mut node: NodeCommands, given: &NodeOverrides) -> NodeCommands {
@@ -352,12 +351,8 @@ impl TemplateReader<'_> {
         [output.leader, output.follower] =
             [&given.leader, &given.follower].map(|text| Some(self.pattern(text.as_ref()?)));
         output.fail = given.fail.iter().flat_map(|list| &list.0).map(|text| self.pattern(text)).collect();
-        output.sometimes = given
-            .sometimes
-            .0
-            .iter()
-            .map(|(name, text)| (name.value.clone(), self.pattern(text)))
-            .cold_collect();
+        output.sometimes =
+            given.sometimes.0.iter().map(|(name, text)| (name.value.clone(), self.pattern(text))).collect();
         output
     }
 }

@@ -7,8 +7,6 @@ use std::fmt;
 use std::ops::Range;
 use std::sync::Arc;
 
-use contract::cold::ColdSort as _;
-
 /// A scenario that cannot be used.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ScenarioError {
@@ -183,7 +181,7 @@ impl ProblemList {
     /// If nothing is wrong.
     pub(super) fn into_error(mut self, sources: &SourceTexts) -> ScenarioError {
         assert!(!self.found.is_empty(), "into_error called without any recorded problem");
-        self.found.cold_sort_by_key(|(span, ..)| span.start);
+        self.found.sort_by_key(|(span, ..)| span.start);
         self.found.dedup();
         // If one error's span contains another's, the outer error is probably a consequence of the inner one. Report
         // only the inner error.

@@ -5,7 +5,6 @@
 
 use std::borrow::Cow;
 
-use contract::cold::ColdCollect as _;
 use rand::Rng;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::Deserialize;
@@ -87,7 +86,7 @@ pub(super) fn check(
     let own = |key: &str| table.iter().find(|(known, _)| known.get_ref() == key).map(|(_, options)| options);
     for known in names.iter().filter(|known| known.name == protocol || own(known.name).is_some()) {
         let common = table.iter().filter(|(key, _)| !is_protocol(key.get_ref()));
-        let mut merged: DeTable<'_> = common.map(|(key, value)| (key.clone(), value.clone())).cold_collect();
+        let mut merged: DeTable<'_> = common.map(|(key, value)| (key.clone(), value.clone())).collect();
         if let Some(DeValue::Table(options)) = own(known.name).map(Spanned::get_ref) {
             merged.extend(options.iter().map(|(key, value)| (key.clone(), value.clone())));
         }
@@ -149,7 +148,7 @@ fn drawn<R: Rng>(value: &Value, path: &str, stream: &impl Fn(&str) -> R) -> Valu
             let one = |(key, value): (&String, &Value)| {
                 (key.clone(), drawn(value, &format!("{path}.{key}"), stream))
             };
-            Value::Table(table.iter().map(one).cold_collect())
+            Value::Table(table.iter().map(one).collect())
         }
         Value::Array(items) => {
             let one = |(index, value): (usize, &Value)| drawn(value, &format!("{path}.{index}"), stream);

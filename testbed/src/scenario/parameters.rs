@@ -4,7 +4,6 @@ use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
 use super::decode::{Decode, TableFields, TomlValue, WithSpan};
@@ -131,7 +130,7 @@ fn own(info: &KindInfo) -> Schema {
 fn words(setting: Setting) -> Vec<&'static str> {
     let settings = KINDS.iter().flat_map(|info| info.settings).filter(|(known, _)| *known == setting);
     let mut words: Vec<Word> = settings.flat_map(|(_, words)| *words).copied().collect();
-    words.cold_sort();
+    words.sort();
     words.dedup();
     words.into_iter().map(Word::name).collect()
 }

@@ -12,7 +12,6 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use contract::cold::ColdCollect as _;
 use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
@@ -206,7 +205,7 @@ pub(super) fn respan<'i>(node: TomlValue<'i>, place: &dyn Fn(Range<usize>) -> Sp
             let moved = table.into_iter().map(|(key, value)| {
                 (Spanned::new(place(key.span()), key.into_inner()), respan(value, place))
             });
-            DeValue::Table(moved.cold_collect())
+            DeValue::Table(moved.collect())
         }
         scalar => scalar,
     };

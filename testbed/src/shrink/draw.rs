@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{NodeId, Seed, Time};
 use rand::Rng;
 use rand::seq::{IndexedRandom, IteratorRandom};
@@ -177,7 +176,7 @@ fn draw_aim(aim: &Targets, nodes: u16, rng: &mut ChaCha8Rng) -> Targets {
                 .expect("the list of counts is not empty");
             let all: Vec<u16> = (1..=nodes).collect();
             let mut some: Vec<u16> = all.choose_multiple(rng, number).copied().collect();
-            some.cold_sort();
+            some.sort();
             Targets::Nodes(some.into_iter().map(|node| Target::Node(NodeId(node))).collect())
         }
         Targets::Groups(_) | Targets::Shape(..) => isolated(NodeId(rng.random_range(1..=nodes)), nodes),

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{NodeId, Time};
 
 use super::search::FailingRun;
@@ -88,7 +87,7 @@ fn merged(spec: &RunSpec, index: usize, other: usize) -> Option<RunSpec> {
         return None;
     }
     let mut both = [mine.clone(), theirs.clone()].concat();
-    both.cold_sort_by_key(|target| match target {
+    both.sort_by_key(|target| match target {
         Target::Node(node) => node.0,
         _ => u16::MAX,
     });

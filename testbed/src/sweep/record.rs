@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contract::Seed;
-use contract::cold::ColdCollect as _;
 use run::limit::{Ask, Exceeded};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
@@ -142,7 +141,7 @@ impl RunRecord {
         Self {
             digest: Some(report.digest),
             ns: report.simulated.0,
-            own: own.map(|(name, times)| (name.to_owned(), times)).cold_collect(),
+            own: own.map(|(name, times)| (name.to_owned(), times)).collect(),
             counts,
             outcome: Outcome::from(&report.verdict),
             idle: report.operations.invoked == 0,

@@ -5,7 +5,6 @@
 use std::collections::BTreeMap;
 
 use contract::Seed;
-use contract::cold::ColdSort as _;
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
@@ -166,7 +165,7 @@ impl Tally {
     pub(super) fn add_inconclusive(&mut self, runs: u64, seeds: &[Seed]) {
         self.inconclusive += runs;
         self.inconclusive_seeds.extend(seeds);
-        self.inconclusive_seeds.cold_sort();
+        self.inconclusive_seeds.sort();
         self.inconclusive_seeds.truncate(Self::KEPT_SEEDS);
     }
 

@@ -2,7 +2,6 @@
 
 use checker::Violation;
 use checker::isolation::{Anomaly, AnomalyKind};
-use contract::cold::ColdSort as _;
 use contract::{Bytes, OpId, Time};
 
 use crate::{Event, Timeline, What};
@@ -40,7 +39,7 @@ impl Blame {
         let witnesses =
             violation.core.iter().chain(&violation.reason.named).filter(|id| **id != violation.failing);
         let mut witnesses: Vec<usize> = witnesses.map(index).collect();
-        witnesses.cold_sort();
+        witnesses.sort();
         witnesses.dedup();
         Self {
             law: violation.check.clone(),

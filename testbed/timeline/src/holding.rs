@@ -4,7 +4,6 @@ use std::fmt;
 use std::ops::Deref;
 use std::rc::Rc;
 
-use contract::cold::ColdSort as _;
 use contract::{Epoch, GroupId, Index, Mark, Role};
 
 /// The number of term changes kept for a log. Views show only its end.
@@ -108,7 +107,7 @@ impl Terms {
         let runs = Rc::make_mut(&mut self.0);
         runs.retain(|(from, _)| !(index..=index.next()).contains(from));
         runs.extend(hole.into_iter().chain([(index, Some(epoch))]).chain(behind));
-        runs.cold_sort();
+        runs.sort();
         runs.dedup_by_key(|(_, epoch)| *epoch);
         runs.drain(..runs.len().saturating_sub(RUNS_MAX));
     }

@@ -21,7 +21,6 @@ use std::fmt;
 use std::ops::Range;
 use std::rc::Rc;
 
-use contract::cold::ColdSort as _;
 use contract::{Address, ClientId, GroupId, NodeId, Time};
 
 pub use crate::blame::Blame;
@@ -218,7 +217,7 @@ impl Timeline {
             .filter_map(|word| word.strip_prefix('n')?.parse().ok());
         let mut nodes: Vec<NodeId> =
             numbers.filter(|number| (1..=self.nodes).contains(number)).map(NodeId).collect();
-        nodes.cold_sort();
+        nodes.sort();
         nodes.dedup();
         nodes
     }

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use contract::Time;
-use contract::cold::ColdSort as _;
 use timeline::{Outcome, Timeline};
 
 /// The shortest interval: reports count a wait as an outage from this length on.
@@ -94,7 +93,7 @@ pub(crate) fn representatives(timeline: &Timeline, parts: u64, most: usize) -> V
     }
     let mut picked = Vec::new();
     for ((_, outcome), mut group) in groups {
-        group.cold_sort();
+        group.sort();
         let count = group.len().min(most);
         picked.extend((1..=count).map(|rank| {
             let (took, at) = group[rank * group.len() / count - 1];

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::net::SocketAddr;
 
-use contract::cold::ColdCollect as _;
 use contract::{Control, Membership, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -93,7 +92,7 @@ impl Directory {
     pub(crate) fn of_founders(addresses: &[SocketAddr]) -> Self {
         let member =
             |address: &SocketAddr| Member { address: *address, state: MemberState::Serving, replaces: None };
-        Self { version: 0, members: (1..).map(NodeId).zip(addresses.iter().map(member)).cold_collect() }
+        Self { version: 0, members: (1..).map(NodeId).zip(addresses.iter().map(member)).collect() }
     }
 
     /// Whether its ids count up from 1, within the limit.

@@ -27,7 +27,6 @@ mod tests;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display, Formatter};
 
-use contract::cold::ColdCollect as _;
 use contract::placement::{
     AppliedMembership, Assignment, Heartbeat, Orders, REPLICAS, ReplicaReport, Roster, server_of,
 };
@@ -110,8 +109,8 @@ impl GroupRecord {
         Self {
             applied: AppliedMembership::new(Index::ZERO, founders.clone()),
             founders,
-            replicas: servers.iter().map(|server| (*server, None)).cold_collect(),
-            generations: servers.iter().map(|server| (*server, 0)).cold_collect(),
+            replicas: servers.iter().map(|server| (*server, None)).collect(),
+            generations: servers.iter().map(|server| (*server, 0)).collect(),
             target: servers,
             ..Self::default()
         }
@@ -158,7 +157,7 @@ impl Layout {
             round: 0,
             heard: 0,
             down_after,
-            servers: all().map(|server| (server, 0)).cold_collect(),
+            servers: all().map(|server| (server, 0)).collect(),
             draining: BTreeSet::new(),
             groups: (0..groups)
                 .map(|_| GroupRecord::founded_on(turns.by_ref().take(replicas).collect()))

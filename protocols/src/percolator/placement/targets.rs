@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use contract::cold::{ColdCollect as _, ColdSort as _};
 use contract::placement::{GROUPS_MAX, REPLICAS, replica_id, server_of};
 use contract::{Bugs, GroupId, NodeId};
 
@@ -33,7 +32,7 @@ impl GroupRecord {
 impl Layout {
     fn loads(&self) -> Loads {
         let usable = self.servers.keys().filter(|server| self.is_usable(**server));
-        let mut loads: Loads = usable.map(|server| (*server, 0)).cold_collect();
+        let mut loads: Loads = usable.map(|server| (*server, 0)).collect();
         for record in &self.groups {
             for replica in &record.target {
                 loads.entry(server_of(*replica)).and_modify(|load| *load += record.weight());
@@ -139,7 +138,7 @@ impl Layout {
             return record.leader.filter(|_| record.applied.members.voters.iter().all(runs)).map(|_| spare);
         }
         let mut servers = Vec::from_iter(self.loads().into_iter().map(|(server, load)| (load, server)));
-        servers.cold_sort();
+        servers.sort();
         let emptiest = servers.get(..REPLICAS.min(self.groups[0].target.len()))?;
         self.spare = Some(GroupId(self.groups.len() as u32)).filter(|group| group.0 < GROUPS_MAX);
         if self.spare.is_some() {

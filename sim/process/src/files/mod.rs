@@ -14,7 +14,6 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
-use contract::cold::ColdSort as _;
 use nix::errno::Errno;
 use nix::libc;
 use program::Node;
@@ -254,7 +253,7 @@ impl FileTree {
                 }
             }
         }
-        entries.cold_sort();
+        entries.sort();
         Ok(entries)
     }
 

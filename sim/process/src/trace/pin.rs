@@ -6,7 +6,6 @@ use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::rc::{Rc, Weak};
 
-use contract::cold::ColdSort as _;
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
 
@@ -38,7 +37,7 @@ impl CorePin {
         let (before, current) = (sched_getaffinity(Pid::from_raw(0))?, sched_getcpu()?);
         let mut allowed =
             Vec::from_iter((0..CpuSet::count()).filter(|core| before.is_set(*core) == Ok(true)));
-        allowed.cold_sort_by_key(|core| *core != current);
+        allowed.sort_by_key(|core| *core != current);
         let ((core, seat), mut only) = (take_seat("seedbed-core", &allowed)?, CpuSet::new());
         only.set(core)?;
         sched_setaffinity(Pid::from_raw(0), &only)?;

@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-use contract::cold::ColdCollect as _;
 use contract::{NodeId, Time};
 use rand::Rng;
 use serde::{Deserialize, Serialize};
@@ -139,7 +138,7 @@ impl Action {
             from: &BTreeMap<K, Draw<T>>,
             rng: &mut impl Rng,
         ) -> BTreeMap<K, Draw<T>> {
-            from.iter().map(|(key, draw)| (*key, Draw::Fixed(draw.draw(rng)))).cold_collect()
+            from.iter().map(|(key, draw)| (*key, Draw::Fixed(draw.draw(rng)))).collect()
         }
         Self {
             kind: self.kind,

@@ -8,7 +8,6 @@
 
 use std::fmt;
 
-use contract::cold::ColdCollect as _;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
@@ -218,7 +217,7 @@ impl Kind {
     /// The usual measures.
     pub fn usual(self) -> Measures {
         let range = |&(measure, min, max): &(Measure, f64, f64)| (measure, Draw::Range { min, max });
-        self.info().measures.iter().map(range).cold_collect()
+        self.info().measures.iter().map(range).collect()
     }
 }
 

@@ -3,7 +3,6 @@
 use std::fmt;
 
 use contract::NodeId;
-use contract::cold::ColdSort as _;
 use rand::seq::{IndexedRandom, SliceRandom};
 use rand_chacha::ChaCha8Rng;
 use serde::{Deserialize, Serialize};
@@ -44,14 +43,14 @@ impl Targets {
             Self::Groups(groups) if groups.is_empty() => {
                 let mut one = resolver.shuffled(resolver.free(&[]));
                 let mut other = one.split_off(usize::from(cast.nodes / 2));
-                one.cold_sort();
-                other.cold_sort();
+                one.sort();
+                other.sort();
                 Self::Groups(vec![named(one), named(other)])
             }
             Self::Groups(groups) => {
                 let mut groups = resolver.groups(groups);
                 if cast.now.is_some() {
-                    groups.iter_mut().for_each(|group| group.cold_sort_by_key(|target| target.node()));
+                    groups.iter_mut().for_each(|group| group.sort_by_key(|target| target.node()));
                 }
                 Self::Groups(groups)
             }
@@ -255,7 +254,7 @@ impl<'a> TargetResolver<'a> {
         let mut some = self.shuffled(of);
         some.truncate(usize::from(number));
         if self.cast.now.is_none() {
-            some.cold_sort();
+            some.sort();
         }
         some
     }
@@ -288,7 +287,7 @@ impl<'a> TargetResolver<'a> {
         }
         if planned {
             // Restore the order in which the scenario lists the targets.
-            sides.iter_mut().for_each(|side| side.cold_sort_by_key(|(index, _)| *index));
+            sides.iter_mut().for_each(|side| side.sort_by_key(|(index, _)| *index));
         }
         sides.into_iter().map(|side| side.into_iter().map(|(_, target)| target).collect()).collect()
     }

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::region::{Region, Span};
 use contract::{Bytes, GroupId};
 use rand::Rng;
@@ -140,7 +139,7 @@ impl TransactionPlan {
         // Key names sort as strings, and beyond 100 keys that differs from numeric order. Sort the region boundaries
         // by name.
         let mut starts: Vec<Bytes> = (0..self.shards).map(start).collect();
-        starts.cold_sort();
+        starts.sort();
         let region = |number: u32| {
             let index = number as usize;
             let span = Span { start: starts[index].clone(), end: starts.get(index + 1).cloned() };

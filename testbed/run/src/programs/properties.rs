@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::{NodeId, Time};
 use program::State;
 use timeline::{Recorder, What};
@@ -103,7 +102,7 @@ impl Property {
             quantifier,
             state_type: type_name::<S>(),
             is_about: |state| (state as &dyn Any).is::<S>(),
-            check: Box::new(move |all| holds(&all.iter().filter_map(typed).cold_collect()).failure()),
+            check: Box::new(move |all| holds(&all.iter().filter_map(typed).collect()).failure()),
             has_seen_state: Cell::new(false),
             is_met: Cell::new(false),
         }

@@ -18,7 +18,6 @@ use std::fmt;
 use std::time::Duration;
 
 use checker::Consistency;
-use contract::cold::ColdSort as _;
 use contract::{Bugs, ClientId, Membership, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
 use sim::config::{WorldConfig, WorldSettings};
@@ -248,7 +247,7 @@ impl RunSpec {
 
     /// Restores the order of the schedule after a change of times.
     pub fn sort_schedule(&mut self) {
-        self.schedule.cold_sort_by_key(|entry| entry.time().unwrap_or(Time::FAR));
+        self.schedule.sort_by_key(|entry| entry.time().unwrap_or(Time::FAR));
     }
 
     /// About how many operations clients will invoke. The estimate is at most a million, because the budget of events may

@@ -7,7 +7,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use checker::isolation::{lists, registers};
-use contract::cold::{ColdCollect as _, ColdSort as _};
 
 use super::connection::{Rows, line};
 use crate::records::TransactionActions;
@@ -144,7 +143,7 @@ struct Breach {
 
 fn record_reads(keys: &[u64], rows: &[&Row], actions: &mut TransactionActions) -> Result<(), Breach> {
     let breach = |message: &str| Breach { check: "query-result", message: message.to_owned() };
-    let mut found: BTreeMap<_, _> = keys.iter().map(|key| (*key, None)).cold_collect();
+    let mut found: BTreeMap<_, _> = keys.iter().map(|key| (*key, None)).collect();
     for row in rows {
         let place = number(row, KEY).and_then(|key| found.get_mut(&key.cast_unsigned()));
         let place = place.ok_or_else(|| breach("a query returned a row that its condition excludes"))?;
@@ -199,7 +198,7 @@ fn check_index(of_index: &[&Row], of_table: &[&Row]) -> Result<(), Breach> {
         let mut rows = Vec::from_iter(
             rows.iter().map(|row| std::array::from_fn::<_, SOURCE, _>(|column| number(row, column))),
         );
-        rows.cold_sort();
+        rows.sort();
         rows
     };
     if sorted(of_index) == sorted(of_table) {

@@ -1,6 +1,5 @@
 //! The cluster in the quiet tail: the members that stay behind, the requests that are refused, and each server's state.
 
-use contract::cold::ColdSort as _;
 use contract::{GroupId, Index, NodeId, Rejection, Replica};
 use run::nemesis::FaultTarget;
 
@@ -28,7 +27,7 @@ impl QuietTail {
     /// The most frequent refusals.
     pub(super) fn describe_refusals(&self) -> impl Iterator<Item = String> {
         let mut refusals = self.refusals.clone();
-        refusals.cold_sort_by_key(|(_, times)| std::cmp::Reverse(*times));
+        refusals.sort_by_key(|(_, times)| std::cmp::Reverse(*times));
         let line = |((server, reason), times)| {
             format!("{server} has refused {times} of the requests since: {reason}")
         };

@@ -38,7 +38,6 @@ mod transactions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use contract::cold::{ColdCollect as _, ColdSort as _};
 use contract::{Address, GroupId, LogShape, NodeId, Time};
 use serde::Serialize;
 use timeline::{Blame, Holding, Timeline, What};
@@ -113,7 +112,7 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
     // Sentences look up other steps in the draft, so choose among copies.
     let mut reactions = Vec::from_iter(draft.steps.iter().chain(&draft.extra).cloned());
     choose(&mut reactions);
-    reactions.cold_sort_by_key(|it| (it.rank == Importance::Failure, it.events.end, it.at, it.events.start));
+    reactions.sort_by_key(|it| (it.rank == Importance::Failure, it.events.end, it.at, it.events.start));
     let mut cluster = ClusterState::before(timeline);
     let step = |reaction: Reaction<'_>| Step {
         at: reaction.at,
@@ -217,7 +216,7 @@ impl<'a> ClusterState<'a> {
         let down = down
             .filter(|band| band.until.is_none_or(|until| until >= first))
             .map(|band| band.nodes[0].into());
-        let holdings = timeline.before.iter().map(|(who, holding)| (*who, holding)).cold_collect();
+        let holdings = timeline.before.iter().map(|(who, holding)| (*who, holding)).collect();
         Self { events: 0, holdings, down: down.collect() }
     }
 

@@ -2,7 +2,6 @@
 
 use std::cmp::Reverse;
 
-use contract::cold::ColdSort as _;
 use contract::{Role, Time};
 use timeline::{Holding, Timeline, What};
 
@@ -132,5 +131,5 @@ pub(super) fn choose(timeline: &Timeline, reactions: &mut Vec<Reaction<'_>>) {
 pub(super) fn sort_by_rank(reactions: &mut [Reaction<'_>]) {
     // A fault explains more than one further hop of a message does, so context and related steps compete by time.
     let rank = |rank| if rank == Importance::Context { Importance::Related } else { rank };
-    reactions.cold_sort_by_key(|reaction| Reverse((rank(reaction.rank), reaction.events.end)));
+    reactions.sort_by_key(|reaction| Reverse((rank(reaction.rank), reaction.events.end)));
 }

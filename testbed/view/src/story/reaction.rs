@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use contract::cold::ColdCollect as _;
 use contract::{Address, GroupId, Role, Time};
 use timeline::{Detail, FileChange, Holding, Note, Timeline, What};
 
@@ -129,7 +128,7 @@ impl<'a> Reaction<'a> {
 /// Returns the reactions up to the failure, without the first start of each replica.
 pub(super) fn all(timeline: &Timeline) -> Vec<Reaction<'_>> {
     let mut holdings: BTreeMap<_, &Holding> =
-        timeline.before.iter().map(|(who, holding)| (*who, holding)).cold_collect();
+        timeline.before.iter().map(|(who, holding)| (*who, holding)).collect();
     let mut reactions: Vec<Reaction<'_>> = Vec::new();
     let until = timeline.blame.as_ref().map_or(Time::FAR, |blame| blame.at);
     let mut notes = timeline.notes().filter(|(_, note)| note.at <= until && is_of_replica(note)).peekable();

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use contract::cold::ColdSort as _;
 use contract::{Index, LogShape, Mark};
 use timeline::{Content, Detail, Holding, What};
 
@@ -190,7 +189,7 @@ fn sends<'a>(draft: &Draft<'a>, reaction: &Reaction<'a>) -> Vec<String> {
         }
     }
     // List messages to clients first, because they matter more than messages to peers.
-    alike.cold_sort_by_key(|(_, receivers)| !receivers[0].starts_with('c'));
+    alike.sort_by_key(|(_, receivers)| !receivers[0].starts_with('c'));
     let more: usize = alike.iter().skip(MESSAGES_MAX).map(|(_, receivers)| receivers.len()).sum();
     let quotes = alike
         .iter()

@@ -2,7 +2,6 @@
 
 use std::collections::BTreeMap;
 
-use contract::cold::ColdSort as _;
 use contract::{Address, GroupId, Role};
 use timeline::{Content, Detail};
 
@@ -52,7 +51,7 @@ fn tell_loops(draft: &mut Draft<'_>) {
         let told = Vec::from_iter(suspects.flat_map(|step| [Some(step), draft.parent(step)]).flatten());
         loops.retain(|steps| told.contains(&steps[0]));
     }
-    loops.cold_sort_by_key(|steps| steps[0]);
+    loops.sort_by_key(|steps| steps[0]);
     for steps in loops.iter().rev().take(LOOPS_MAX) {
         let since = seconds(draft.timeline, draft.steps[steps[steps.len() - 1]].at);
         draft.steps[steps[0]]

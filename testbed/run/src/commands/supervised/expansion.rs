@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use contract::NodeId;
-use contract::cold::ColdCollect as _;
 use process::{Command, DATA};
 use serde_json::Value;
 
@@ -29,7 +28,7 @@ impl Expander {
         Self {
             commands,
             nodes: spec.world.nodes,
-            options: options.map(|(key, value)| (key.clone(), text(value))).cold_collect(),
+            options: options.map(|(key, value)| (key.clone(), text(value))).collect(),
         }
     }
 
@@ -83,7 +82,7 @@ impl Expander {
         let mut command = Command::new(words.next().expect("a command has at least one word"), words);
         let variables = self.commands.of_node(node.0).environment.iter();
         command.environment =
-            variables.map(|(name, value)| (name.clone(), self.text(value, node, &[]))).cold_collect();
+            variables.map(|(name, value)| (name.clone(), self.text(value, node, &[]))).collect();
         command
     }
 }

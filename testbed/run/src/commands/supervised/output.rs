@@ -4,7 +4,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::{Address, ClientId, Time};
 use program::Node;
 use regex_lite::Regex;
@@ -90,7 +89,7 @@ impl OutputLog {
 
     pub(super) fn take_kept(&self) -> BTreeMap<Address, Vec<(Time, String)>> {
         let kept = self.machines.take().into_iter().filter(|_| self.keeps_all);
-        kept.map(|(machine, output)| (machine, output.lines.into())).cold_collect()
+        kept.map(|(machine, output)| (machine, output.lines.into())).collect()
     }
 
     /// Stores a line, and returns how many bytes the machine has printed.

@@ -6,7 +6,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::path::Path;
 use std::rc::Rc;
 
-use contract::cold::ColdCollect as _;
 use contract::kv::Op;
 use contract::{Bytes, NodeId, Time};
 use process::DATA;
@@ -172,8 +171,8 @@ impl WriteLedger {
         ledger.paths = disk
             .iter()
             .filter_map(|entry| Some((entry.file.as_ref()?.id(), Rc::clone(&entry.path))))
-            .cold_collect();
-        ledger.names = disk.iter().map(|entry| Rc::clone(&entry.path)).cold_collect();
+            .collect();
+        ledger.names = disk.iter().map(|entry| Rc::clone(&entry.path)).collect();
         ledger.unsynced.retain(|write| match write.sync {
             // After a failed sync, the kernel may have dropped the pages, and not the node.
             SyncState::Failed(_) => entry_of(disk, write.file).is_some(),

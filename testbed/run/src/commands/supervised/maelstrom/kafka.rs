@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use contract::Outcome;
-use contract::cold::ColdCollect as _;
 use program::time::sleep;
 use rand::Rng;
 use serde_json::{Map, Value, json};
@@ -88,7 +87,7 @@ impl Consumer {
         let result = client.ask("list_committed_offsets", json!({ "keys": keys }), Some(field)).await;
         if result.is_ok() {
             let offset = |key: String| (key.clone(), self.offsets.get(&key).copied().unwrap_or(0));
-            self.offsets = keys.into_iter().map(offset).cold_collect();
+            self.offsets = keys.into_iter().map(offset).collect();
         }
         self.end(client, result.map(|_| Value::Null), true);
     }
@@ -108,8 +107,7 @@ impl Consumer {
         let logs = client.ask("poll", json!({ "offsets": self.offsets }), Some(field)).await?;
         let highest = |log: &Value| log.as_array()?.iter().filter_map(|pair| pair[0].as_i64()).max();
         let polled = logs.as_object().into_iter().flat_map(Map::iter);
-        let polled: BTreeMap<_, _> =
-            polled.filter_map(|(key, log)| Some((key, highest(log)?))).cold_collect();
+        let polled: BTreeMap<_, _> = polled.filter_map(|(key, log)| Some((key, highest(log)?))).collect();
         if !polled.is_empty() {
             client.ask("commit_offsets", json!({ "offsets": polled }), None).await?;
         }
@@ -131,7 +129,7 @@ impl Consumer {
             while ends.iter().any(|(key, end)| self.offsets.get(key).is_none_or(|next| next <= end)) {
                 if self.offsets.is_empty() {
                     client.begin("assign", Value::Null, ends.iter().map(|(key, _)| key.as_str()).collect());
-                    self.offsets = ends.iter().map(|(key, _)| (key.clone(), 0)).cold_collect();
+                    self.offsets = ends.iter().map(|(key, _)| (key.clone(), 0)).collect();
                     self.end(client, Ok(Value::Null), true);
                 }
                 let (began, before) = (run.now(), self.offsets.clone());
