@@ -26,21 +26,21 @@ use sim::WorldStats;
 use sim::config::{Machine, WorldConfig, WorldSettings};
 use timeline::{Recorder, Timeline};
 
-use crate::context::{RunContext, RunResult, TraceSink};
-use crate::counts::{Operations, Seen, Storage, TransactionCounts};
-use crate::coverage::{Coverage, Interest, Visit};
-use crate::limit::{Ask, Unfinished};
+use crate::harness::context::{RunContext, RunResult, TraceSink};
+use crate::harness::recording::{NotRecorded, recording};
+use crate::history::records::{Recorded, Records, TransactionHistory};
+use crate::measure::counts::{Operations, Seen, Storage, TransactionCounts};
 use crate::measure::{Claim, Expectation, Gauges, MEASURES, Sample, TimingLog, Window};
 use crate::nemesis::{FaultTarget, Nemesis, SharedAlarms};
 use crate::observe::Logging;
-use crate::plan::{
+use crate::programs::{self, Testbed};
+use crate::report::limit::{Ask, Unfinished};
+use crate::report::{Fired, Report};
+use crate::spec::plan::{
     self, Branch, Checks, Draw, Kind, Limits, PlannedFault, Predicate, TransactionPlan, Trigger, WorkloadPlan,
 };
-use crate::programs::{self, Testbed};
-use crate::recording::{NotRecorded, recording};
-use crate::records::{Recorded, Records, TransactionHistory};
-use crate::report::{Fired, Report};
 use crate::spec::{EngineSpec, RunSpec, ScheduleEntry, SystemSpec};
+use crate::watch::coverage::{Coverage, Interest, Visit};
 use crate::watch::{Surroundings, Watch};
 
 /// Separates the versions of a program in [`Plan::protocol`].

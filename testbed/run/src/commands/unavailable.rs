@@ -2,8 +2,8 @@
 //! they are read, so nothing here has work to do.
 
 use super::UNAVAILABLE;
-use crate::limit::{Ask, Unfinished};
 use crate::programs::Testbed;
+use crate::report::limit::{Ask, Unfinished};
 use crate::spec::CommandSpec;
 use crate::{RunContext, RunResult, RunSpec};
 

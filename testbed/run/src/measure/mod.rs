@@ -4,8 +4,10 @@
 //! measure, or the quotient of two, and compares it with a number: `answered == 0`,
 //! `peer-messages / answered <= 12`.
 
+pub(crate) mod counts;
 mod timings;
 mod window;
+pub(crate) mod words;
 
 use std::fmt;
 use std::str::FromStr;
@@ -15,15 +17,15 @@ use contract::{EngineStats, Time};
 use serde::{Deserialize, Serialize};
 use sim::{DiskActivity, WorldStats};
 
+pub use self::counts::MinorityCounts;
+use self::counts::{
+    Availability, CompareAndSetCounts, LockAcquisitionCounts, Operations, Seen, Storage, TransactionCounts,
+};
 pub(crate) use self::timings::TimingLog;
 use self::window::WINDOW_MEASURES;
 pub(crate) use self::window::Window;
+use self::words::{Compare, NoPredicate, words};
 pub use crate::compat::{Measure, Moment};
-pub use crate::counts::MinorityCounts;
-use crate::counts::{
-    Availability, CompareAndSetCounts, LockAcquisitionCounts, Operations, Seen, Storage, TransactionCounts,
-};
-use crate::words::{Compare, NoPredicate, words};
 
 /// The state of the live nodes at one moment.
 #[derive(Clone, Copy, Debug, Default)]

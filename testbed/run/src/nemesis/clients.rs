@@ -6,8 +6,8 @@ use contract::{ClientId, Time};
 use rand::seq::IndexedRandom;
 use sim::rng::{Keys, Purpose};
 
-use crate::plan::{ClientGroups, ClientTarget, PlannedFault, origin};
 use crate::spec::RunSpec;
+use crate::spec::plan::{ClientGroups, ClientTarget, PlannedFault, origin};
 
 /// Returns the clients that hold a lock now.
 pub(crate) type LockHolderQuery = Box<dyn Fn() -> Vec<ClientId>>;

@@ -26,7 +26,7 @@ use std::collections::BTreeSet;
 use contract::{FailureModel, Membership, NodeId};
 use sim::fault::Harm;
 
-use crate::plan::{Action, Kind, Limits, Settings};
+use crate::spec::plan::{Action, Kind, Limits, Settings};
 
 #[derive(Debug)]
 pub(super) struct FaultLimiter {
@@ -207,7 +207,7 @@ impl FaultLimiter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::plan::{Draw, Measure, Setting, Target, Targets, Word};
+    use crate::spec::plan::{Draw, Measure, Setting, Target, Targets, Word};
 
     const RAFT: FailureModel = FailureModel { stable_storage: true, tolerated_percent: 50 };
     const VR: FailureModel = FailureModel { stable_storage: false, tolerated_percent: 50 };

@@ -46,11 +46,11 @@ use sim::{Blocking, Injected};
 use timeline::Recorder;
 
 use crate::observe;
-use crate::plan::{
+use crate::report::{Extent, Fired};
+use crate::spec::plan::{
     Action, AwaitedCall, Branch, Cast, Cause, Core, Draw, Event, Kind, Length, Limits, PlannedFault,
     Predicate, Roles, Scope, Target, Targets, Trigger,
 };
-use crate::report::{Extent, Fired};
 use crate::spec::{RunSpec, ScheduleEntry};
 use clients::{ClientResolver, LockHolderQuery};
 use fault_limit::{FaultLimiter, FaultRefusalReason};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contract::{Control, Membership, NodeId};
 
 use super::strike::nodes;
-use crate::plan::{Action, Kind, Setting, Targets, Word};
+use crate::spec::plan::{Action, Kind, Setting, Targets, Word};
 
 /// Returns an action's requests with their recipients, given the cluster's `leader` and `membership`.
 pub(super) fn requests(action: &Action, leader: NodeId, membership: &Membership) -> Vec<(NodeId, Control)> {

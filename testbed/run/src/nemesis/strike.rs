@@ -4,9 +4,9 @@ use contract::{Address, ClientId, NodeId};
 use sim::config::Links;
 use sim::fault::{ClientPause, Fault, Planned, Struck};
 
-use crate::fault_words::describe_fault;
-use crate::plan::{Action, Kind, Scope, Setting, Shape, Target, Targets, Word};
+use crate::observe::fault_words::describe_fault;
 use crate::report::Fired;
+use crate::spec::plan::{Action, Kind, Scope, Setting, Shape, Target, Targets, Word};
 
 /// Returns the faults that implement an action. `clients` holds the clients of each group, if the fault names any.
 ///

@@ -8,7 +8,7 @@ use contract::{Control, Membership, NodeId, Seed, Time};
 use sim::Injected;
 use sim::fault::Fault;
 
-use crate::plan::Kind;
+use crate::spec::plan::Kind;
 
 /// The reason for a wake-up of the nemesis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use contract::NodeId;
 use sim::fault::FileCall;
 use sim::rng::philox;
 
-use crate::plan::{AwaitedCall, Kind};
+use crate::spec::plan::{AwaitedCall, Kind};
 
 /// Added to each count. Without it, the first of several new steps would always spring the trap.
 const HEAD_START: u64 = 5;

@@ -1,6 +1,8 @@
 //! Records the timeline and the log lines of a run. Nothing flows back from the recorder into the run.
 
+pub(crate) mod fault_words;
 mod logs;
+pub mod trail;
 mod world_events;
 
 use std::fmt::Display;

@@ -7,7 +7,7 @@ use contract::{Address, GroupId, NodeId, Time};
 use sim::{Access, Fate, Fault, Injected, MetadataChange, Sight, Tap};
 use timeline::{Detail, FileChange, Recorder, Timeline, What};
 
-use crate::fault_words::describe_fault;
+use crate::observe::fault_words::describe_fault;
 
 /// The page size of the simulated file system, and the default page size of a B-tree.
 const PAGE: u64 = 4096;

@@ -14,7 +14,7 @@ use program::Node;
 use program::time::{Elapsed, sleep};
 
 use super::ledger::SharedHistoryRecorder;
-use crate::arrivals::arrivals_of_client;
+use crate::spec::arrivals::arrivals_of_client;
 
 /// How long a skipped operation takes.
 pub(super) const SKIPPED: Duration = Duration::from_millis(1);

@@ -10,9 +10,9 @@ use contract::Address;
 use program::intercept::{Leak, LeakKind};
 
 use super::Testbed;
-use crate::panics::portable_path;
 use crate::report::Finding;
-use crate::words::shown;
+use crate::report::panics::portable_path;
+use crate::text::shown;
 
 /// How many functions of the stack a leak shows.
 const CALLERS_MAX: usize = 3;

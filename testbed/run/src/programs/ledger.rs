@@ -11,9 +11,9 @@ use checker::models::Kv;
 use contract::kv::{Op, Ret};
 use contract::{ClientId, History, OpId, Outcome, Time};
 
-use crate::judge::{HistoryCheckFn, model_check};
+use crate::history::judge::{HistoryCheckFn, model_check};
+use crate::history::records::SharedRecords;
 use crate::observe;
-use crate::records::SharedRecords;
 
 /// Records operations.
 pub(crate) trait HistoryRecorder<O, R> {

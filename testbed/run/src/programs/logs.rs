@@ -9,10 +9,10 @@ use std::rc::Rc;
 use contract::{Effect, Entry, Index, Mark, Membership, NodeId, Observer as _, Payload, Role, Token, View};
 
 use super::replica::{LogRecord, ProgramReplica};
-use crate::audit::{AuditCheck, no_quorum};
 use crate::measure::Gauges;
 use crate::report::Finding;
 use crate::watch::Watch;
+use crate::watch::audit::{AuditCheck, no_quorum};
 
 /// Every write is durable when it is reported, so one token serves all.
 const TOKEN: Token = Token(0);

@@ -7,7 +7,7 @@ use program::{Packet, Part, Segment};
 use sim::World;
 
 use super::Testbed;
-use crate::words::shown;
+use crate::text::shown;
 
 pub(super) type MessageNamer = Rc<dyn Fn(&[u8]) -> Option<String>>;
 

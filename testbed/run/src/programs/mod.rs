@@ -47,11 +47,11 @@ use self::system::ProgramCluster;
 pub(crate) use self::system::Supervisor;
 pub use self::versions::{Named, count_versions};
 pub use crate::compat::{run_programs as run_within, versions};
-use crate::context::{RunContext, RunResult};
 use crate::harness::Harness;
-use crate::judge::HistoryCheck;
-use crate::limit::{Ask, Unfinished};
-use crate::records::SharedRecords;
+use crate::harness::context::{RunContext, RunResult};
+use crate::history::judge::HistoryCheck;
+use crate::history::records::SharedRecords;
+use crate::report::limit::{Ask, Unfinished};
 use crate::spec::{CommandSpec, RunSpec};
 
 type BoxedFuture<T> = Pin<Box<dyn Future<Output = T>>>;
@@ -213,7 +213,7 @@ impl Testbed {
     pub(crate) fn judged_clients<F: Future<Output = ()> + 'static>(
         &mut self,
         program: impl Fn(Node, Rc<RunSpec>, SharedRecords) -> F + 'static,
-        judge: crate::judge::HistoryCheckFn,
+        judge: crate::history::judge::HistoryCheckFn,
     ) {
         self.recording_clients(program);
         let join = self.clients.take().expect("the clients were just set");

@@ -10,9 +10,9 @@ use program::Node;
 use program::time::{Instant, sleep_until, timeout};
 
 use super::{Client, Failure};
-use crate::arrivals::Arrivals;
-use crate::records::SharedRecords;
+use crate::history::records::SharedRecords;
 use crate::spec::RunSpec;
+use crate::spec::arrivals::Arrivals;
 use crate::workload::OperationGenerator;
 
 /// Operations arrive on the client's own schedule, and queue while another is in flight.

@@ -16,11 +16,11 @@ use sim::World;
 use sim::rng::{Keys, Purpose, philox};
 use timeline::Recorder;
 
-use crate::coverage::Coverage;
 use crate::harness::Harness;
 use crate::observe;
-use crate::plan::{Action, Draw, Kind, Measure, PlannedFault, Settings, Target, Targets, Trigger};
 use crate::report::Fired;
+use crate::spec::plan::{Action, Draw, Kind, Measure, PlannedFault, Settings, Target, Targets, Trigger};
+use crate::watch::coverage::Coverage;
 
 /// The share of all points that are active in a run: that of FoundationDB's BUGGIFY (`flow/include/flow/Buggify.h`).
 const ACTIVE: f64 = 0.25;

@@ -13,7 +13,7 @@ use timeline::{Recorder, What};
 use super::Testbed;
 use crate::report::{Finding, Verdict};
 use crate::spec::RunSpec;
-use crate::words::shown_up_to;
+use crate::text::shown_up_to;
 
 /// How much of one state a finding or a report shows.
 const STATE_CHARACTERS_MAX: usize = 1000;

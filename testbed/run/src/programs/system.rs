@@ -16,12 +16,12 @@ use super::reports::ReportInbox;
 use super::versions::ServerVersions;
 use super::{ClientProgram, Testbed, messages};
 use crate::harness::Harness;
+use crate::harness::system::{SystemUnderTest, inject, node_taken_down};
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Stop, Wake};
-use crate::panics::Caught;
+use crate::report::panics::Caught;
 use crate::report::{Finding, Fired, Verdict};
 use crate::spec::RunSpec;
-use crate::system::{SystemUnderTest, inject, node_taken_down};
 
 const NO_TOKIO_NET: [&str; 2] = [
     "Use `seedbed::net`. Clients of hyper and tonic take `seedbed::net::Connector`.",
@@ -253,7 +253,7 @@ impl FaultTarget for ProgramCluster {
         self.is_up(node)
     }
 
-    fn is_loading_log(&self, node: NodeId, _damage: crate::plan::Kind) -> bool {
+    fn is_loading_log(&self, node: NodeId, _damage: crate::spec::plan::Kind) -> bool {
         self.is_up(node) && self.reports.is_recovering(node)
     }
 

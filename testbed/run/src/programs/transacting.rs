@@ -10,9 +10,9 @@ use program::Node;
 use program::time::{Instant, sleep_until, timeout};
 
 use super::Failure;
-use crate::arrivals::{Arrivals, arrivals_of_client};
-use crate::records::{SharedRecords, TransactionActions};
+use crate::history::records::{SharedRecords, TransactionActions};
 use crate::spec::RunSpec;
+use crate::spec::arrivals::{Arrivals, arrivals_of_client};
 use crate::workload::transactions::{TransactionBody, TransactionGenerator, TransactionOp};
 
 /// Transactions arrive on the client's own schedule, and queue while another is in flight.

@@ -4,12 +4,15 @@
 //! state-aware faults are decided at run time. Replays of format 3 hold a spec as JSON, so a new field needs a default
 //! that leaves old runs unchanged.
 
+pub mod arrivals;
 mod commands;
 mod engine;
 mod keys;
 mod maelstrom;
 mod placement;
+pub mod plan;
 mod recovery;
+pub mod saved;
 mod schedule;
 mod sql;
 
@@ -29,14 +32,14 @@ pub use self::engine::EngineSpec;
 pub use self::keys::{KeyAccess, KeyDistribution};
 pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload, Topology};
 pub use self::placement::PlacementSpec;
+use self::plan::{
+    Branch, Cause, Checks, ClientGroups, Limits, PlannedFault, Predicate, TransactionPlan, Trigger,
+    WorkloadPlan,
+};
 pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
 pub use self::sql::SqlSpec;
 use crate::measure::Expectation;
-use crate::plan::{
-    Branch, Cause, Checks, ClientGroups, Limits, PlannedFault, Predicate, TransactionPlan, Trigger,
-    WorkloadPlan,
-};
 
 /// The usual warm-up is a quarter of the run, but at most this long.
 const WARM_UP_MAX: Duration = Duration::from_secs(1);
@@ -83,7 +86,7 @@ pub struct RunSpec {
     pub only: Option<Vec<(ClientId, u64)>>,
     /// The faults and the branches. Timed entries come first, in order of time. At equal times, they fire in this order.
     pub schedule: Vec<ScheduleEntry>,
-    /// The clients that faults strike besides their nodes, by the faults' [`origin`](crate::plan::origin).
+    /// The clients that faults strike besides their nodes, by the faults' [`origin`](crate::spec::plan::origin).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub client_targets: BTreeMap<String, ClientGroups>,
     /// The fault limit.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Further demands of [`Checks::liveness`](crate::plan::Checks::liveness). Each is off by default.
+/// Further demands of [`Checks::liveness`](crate::spec::plan::Checks::liveness). Each is off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 #[non_exhaustive]

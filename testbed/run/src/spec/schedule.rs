@@ -3,7 +3,7 @@
 use contract::Time;
 use serde::{Deserialize, Serialize};
 
-use crate::plan::{AwaitedCall, Branch, PlannedFault, Trigger};
+use crate::spec::plan::{AwaitedCall, Branch, PlannedFault, Trigger};
 
 /// A fault or a branch.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

@@ -11,7 +11,7 @@ use contract::ClientId;
 use self::Move::{Append, Commit, Read, Rollback, Select};
 use super::program::{Ending, Program};
 use super::statements::{GROUP, Table};
-use crate::arrivals::mean_gap;
+use crate::spec::arrivals::mean_gap;
 use crate::spec::{RunSpec, SqlSpec};
 
 #[derive(Clone, Copy)]

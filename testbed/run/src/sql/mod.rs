@@ -29,9 +29,9 @@ use self::connection::{Connection, QueryError, Rows, line};
 use self::failure::Failure;
 use self::program::{Ending, Meaning, Program};
 use self::statements::ProgramGenerator;
-use crate::arrivals::{Arrivals, arrivals_of_client};
-use crate::plan::TransactionPlan;
-use crate::records::{SharedRecords, TransactionActions};
+use crate::history::records::{SharedRecords, TransactionActions};
+use crate::spec::arrivals::{Arrivals, arrivals_of_client};
+use crate::spec::plan::TransactionPlan;
 use crate::spec::{RunSpec, SqlSpec};
 
 /// The machine of one client.

@@ -9,7 +9,7 @@ use std::time::Duration;
 use checker::isolation::{lists, registers};
 
 use super::connection::{Rows, line};
-use crate::records::TransactionActions;
+use crate::history::records::TransactionActions;
 use crate::report::Finding;
 
 type Row = [Option<String>];

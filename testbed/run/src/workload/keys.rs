@@ -4,7 +4,7 @@ use contract::{Bytes, ClientId};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 
-use crate::plan::key_name;
+use crate::spec::plan::key_name;
 use crate::spec::{KeyAccess, KeyDistribution, RunSpec};
 
 /// YCSB's `ZIPFIAN_CONSTANT`.

@@ -10,7 +10,7 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::keys::KeyChooser;
-use crate::plan::{KvMix, WorkloadPlan};
+use crate::spec::plan::{KvMix, WorkloadPlan};
 
 /// One client's operations.
 pub struct KvClient {

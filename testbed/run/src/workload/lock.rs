@@ -28,7 +28,7 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::kv::unique_value;
-use crate::plan::WorkloadPlan;
+use crate::spec::plan::WorkloadPlan;
 
 /// The name of the workload.
 pub const KIND: &str = "lock";
@@ -177,9 +177,9 @@ mod tests {
     use rand::SeedableRng;
 
     use super::*;
-    use crate::counts::LockAcquisitionCounts;
-    use crate::lock_holders::LockHolders;
-    use crate::plan::KvMix;
+    use crate::history::lock_holders::LockHolders;
+    use crate::measure::counts::LockAcquisitionCounts;
+    use crate::spec::plan::KvMix;
 
     const CLIENTS: u16 = 4;
     const LOCKS: u32 = 2;

@@ -12,8 +12,8 @@ use contract::{ClientId, Outcome};
 use self::keys::KeyChooser;
 use self::kv::KvClient;
 use self::lock::LockClient;
+use crate::history::records::SharedRecords;
 use crate::observe;
-use crate::records::SharedRecords;
 use crate::spec::RunSpec;
 
 /// The operations of a workload that does not use `mix`.

@@ -10,7 +10,7 @@ use contract::{Bytes, Order};
 use rand::Rng;
 
 use super::transactions::{Transaction, TransactionOutput, decode_number, register_name};
-use crate::records::TransactionActions;
+use crate::history::records::TransactionActions;
 use crate::report::Finding;
 
 /// The most registers in one range.

@@ -9,9 +9,9 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::ranges::{self, RangeRead};
-use crate::plan::{TransactionPlan, WorkloadPlan, key_name};
-use crate::records::{Recorded, TransactionActions};
+use crate::history::records::{Recorded, TransactionActions};
 use crate::report::Finding;
+use crate::spec::plan::{TransactionPlan, WorkloadPlan, key_name};
 
 /// The initial balance of every account.
 pub(crate) const OPENING: u64 = 100;

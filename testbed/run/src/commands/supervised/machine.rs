@@ -13,8 +13,8 @@ use program::{Node, spawn};
 use serde_json::{Map, Value};
 
 use super::{CommandRun, EarlyEnd};
-use crate::limit::{Exceeded, GuestResource};
 use crate::nemesis::Wake;
+use crate::report::limit::{Exceeded, GuestResource};
 
 /// A longer line of output counts as several.
 const LINE_BYTES_MAX: usize = 32 << 10;

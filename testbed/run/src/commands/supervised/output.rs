@@ -11,10 +11,10 @@ use timeline::What;
 
 use super::{CommandRun, EarlyEnd, reports};
 use crate::hash::mix_bytes;
-use crate::limit::{Exceeded, GuestResource};
+use crate::report::limit::{Exceeded, GuestResource};
 use crate::report::{Finding, lasting};
 use crate::spec::OutputPatterns;
-use crate::words::shown;
+use crate::text::shown;
 
 /// The output of one machine in a whole run.
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;

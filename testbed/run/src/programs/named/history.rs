@@ -9,9 +9,9 @@ use checker::models::AnyModel;
 use contract::{ClientId, Outcome, Time};
 use serde_json::Value;
 
+use crate::history::records::SharedRecords;
 use crate::observe;
-use crate::records::SharedRecords;
-use crate::words::shown;
+use crate::text::shown;
 
 /// The history of all clients. The run's records only count its operations.
 pub(crate) struct NamedHistory {

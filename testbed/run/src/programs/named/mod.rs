@@ -20,8 +20,8 @@ pub(crate) use self::history::NamedHistory;
 pub(crate) use self::verdict::judge_recording;
 use super::client::SKIPPED;
 use super::{Failure, Testbed};
-use crate::arrivals::arrivals_of_client;
-use crate::judge::HistoryCheck;
+use crate::history::judge::HistoryCheck;
+use crate::spec::arrivals::arrivals_of_client;
 
 /// A client of [`Testbed::clients_of_model`]. It dereferences to its machine.
 pub struct NamedClient {
@@ -85,7 +85,7 @@ impl Testbed {
                 let only = only.as_ref().map(|only| arrivals_of_client(only, ClientId(node.number())));
                 Box::pin(program(NamedClient { node, history: Rc::clone(&history), only, arrived: 0 }))
             };
-            let judge = move |budget, recorder: &Recorder, _: &mut crate::limit::Ask<'_>| {
+            let judge = move |budget, recorder: &Recorder, _: &mut crate::report::limit::Ask<'_>| {
                 Ok(judge_recording(&judged.take(model), (model, consistency, &[]), budget, recorder).0)
             };
             (Box::new(client), HistoryCheck::Model(Box::new(judge), Budget { steps: spec.checks.steps }))

@@ -7,9 +7,9 @@ use checker::rules::Flaw;
 use checker::{Budget, Consistency};
 use timeline::{Blame, Recorder};
 
-use crate::judge::{anomaly_finding, violation_finding};
+use crate::history::judge::{anomaly_finding, violation_finding};
 use crate::report::Verdict;
-use crate::words::shown;
+use crate::text::shown;
 
 /// A verdict, with the checker's own account of a violation.
 type Judgement = (Verdict, Option<Flaw>);

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::network::Message;
 use crate::commands::supervised::CommandRun;
-use crate::words::shown;
+use crate::text::shown;
 
 /// The errors after which a request has had no effect, from Maelstrom's `errors.edn`.
 pub(super) const DEFINITE_CODES: [i64; 9] = [1, 10, 11, 12, 14, KEY_MISSING, 21, PRECONDITION_FAILED, 30];

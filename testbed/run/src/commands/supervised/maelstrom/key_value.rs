@@ -20,7 +20,7 @@ use crate::commands::supervised::clients::{arguments, result_of};
 use crate::commands::supervised::{CommandRun, EarlyEnd};
 use crate::programs::Failure;
 use crate::spec::RunSpec;
-use crate::words::shown;
+use crate::text::shown;
 
 /// The wait after a refusal. Without it, clients would flood a cluster that has no leader.
 const PAUSE: Duration = Duration::from_millis(20);

@@ -21,7 +21,7 @@ use crate::commands::supervised::reports::REPORT_FIELD;
 use crate::commands::supervised::{CommandRun, EarlyEnd};
 use crate::report::Finding;
 use crate::spec::MaelstromWorkload;
-use crate::words::shown;
+use crate::text::shown;
 
 const LINE_BYTES_MAX: usize = 64 << 20;
 /// A node has 10 s to answer a greeting. They are counted in steps, so a pause of the node uses up only one.

@@ -11,10 +11,10 @@ use sim::rng::{Keys, Purpose};
 use super::client::{Client, KEY_MISSING, PRECONDITION_FAILED, ReplyField, RequestError};
 use super::kafka::Consumer;
 use super::word_count::run_job;
-use crate::arrivals::{Arrivals, arrivals_of_client, mean_gap};
 use crate::commands::supervised::CommandRun;
-use crate::plan::WorkloadPlan;
-use crate::records::SharedRecords;
+use crate::history::records::SharedRecords;
+use crate::spec::arrivals::{Arrivals, arrivals_of_client, mean_gap};
+use crate::spec::plan::WorkloadPlan;
 use crate::spec::{MaelstromWorkload, RunSpec};
 
 /// The time from the end of the load and the faults to the final reads.

@@ -14,11 +14,11 @@ use hdrhistogram::Histogram;
 use send_wrapper::SendWrapper;
 use timeline::{Blame, Recorder};
 
-use crate::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
-use crate::lock_holders::LockHolders;
+use crate::history::lock_holders::LockHolders;
+use crate::history::progress::OperationProgress;
 use crate::measure::TimingLog;
+use crate::measure::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
 use crate::observe;
-use crate::progress::OperationProgress;
 use crate::report::{Finding, Latency};
 
 /// A longer wait without any answer counts as an outage.

@@ -18,7 +18,7 @@ use std::str::FromStr;
 use contract::{NodeId, Role, View};
 use serde::{Deserialize, Serialize};
 
-use crate::words::{Compare, NoPredicate, name_of, refuse, words};
+use crate::measure::words::{Compare, NoPredicate, name_of, refuse, words};
 
 /// A state of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

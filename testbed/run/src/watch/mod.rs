@@ -1,6 +1,14 @@
 //! Observes the replicas of a run: updates the counters, feeds the monitors, and alerts the nemesis when a condition is
 //! reached.
 
+pub mod audit;
+pub mod coverage;
+mod losses;
+pub mod monitor;
+mod placement;
+mod replica_progress;
+pub mod stability;
+
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -15,20 +23,20 @@ use contract::{
 use smallvec::SmallVec;
 use timeline::{Blame, Detail, Recorder, Timeline};
 
-use crate::audit::{self, Audit};
-pub use crate::counts::Seen;
-use crate::coverage::{Coverage, GroupCoverage};
-use crate::losses::LostWriteDetector;
-use crate::monitor::{self, Monitor, MonitorSet};
+use self::audit::Audit;
+use self::coverage::{Coverage, GroupCoverage};
+use self::losses::LostWriteDetector;
+use self::monitor::{Monitor, MonitorSet};
+use self::placement::PlacementMonitor;
+use self::replica_progress::GroupProgress;
+use self::stability::{Connectivity, StabilityMonitor};
+use crate::history::order::{OperationOrder, RequestOf};
+use crate::history::records::Records;
+pub use crate::measure::counts::Seen;
 use crate::observe;
-use crate::order::{OperationOrder, RequestOf};
-use crate::placement::{self, PlacementMonitor};
-use crate::plan::{Event, Predicate};
-use crate::records::Records;
-use crate::replica_progress::GroupProgress;
 use crate::report::Finding;
 use crate::spec::RunSpec;
-use crate::stability::{self, Connectivity, StabilityMonitor};
+use crate::spec::plan::{Event, Predicate};
 
 /// How many lost writes a finding names.
 const LOSSES_MAX: usize = 5;

@@ -9,11 +9,11 @@ use contract::{ClientId, History, OpId, Time};
 use sim::DiskEntry;
 use timeline::Recorder;
 
-use crate::coverage::Coverage;
-use crate::limit::Unfinished;
-use crate::measurements::Measurements;
-use crate::records::TransactionHistory;
+use crate::history::records::TransactionHistory;
+use crate::report::limit::Unfinished;
+use crate::report::measurements::Measurements;
 use crate::report::{GuestReport, Report};
+use crate::watch::coverage::Coverage;
 
 /// Takes the lines of a trace.
 pub type TraceSink = Box<dyn FnMut(&str)>;

@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use contract::{Epoch, NodeId, Role, Time, View};
 
-use crate::monitor::Broken;
 use crate::nemesis::Nemesis;
-use crate::plan::{Kind, Length};
+use crate::spec::plan::{Kind, Length};
+use crate::watch::monitor::Broken;
 
 /// The monitor's name.
 pub const NAME: &str = "stability";

@@ -1,6 +1,6 @@
 //! The audit checks each replica against its own log, and against the messages that it has exchanged.
 //!
-//! The [monitors](crate::monitor) see a bug once it has done harm, which often takes further faults. The audit sees the
+//! The [monitors](crate::watch::monitor) see a bug once it has done harm, which often takes further faults. The audit sees the
 //! wrong step itself. In return it assumes more: quorums are majorities, and memberships are entries of the log. So a
 //! scenario must ask for its checks, by their names in [`AuditCheck`].
 
@@ -14,7 +14,7 @@ use self::commits::CommitHistory;
 pub(crate) use self::commits::no_quorum;
 use self::ledger::Ledger;
 use self::reads::ReadAudit;
-use crate::monitor::Broken;
+use crate::watch::monitor::Broken;
 
 /// An invariant of the audit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contract::{Index, LogShape, Membership, NodeId, Replica, View};
 
 use super::ledger::{EntryId, Ledger};
-use crate::monitor::Broken;
+use crate::watch::monitor::Broken;
 
 pub(super) struct CommitHistory {
     /// The highest commit index that any replica has had.

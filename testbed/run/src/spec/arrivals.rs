@@ -8,7 +8,7 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
-use crate::plan::Branch;
+use crate::spec::plan::Branch;
 use crate::spec::{RunSpec, SqlSpec};
 
 /// The arrival times of one client's operations.

@@ -1,5 +1,11 @@
 //! The result of a run: verdict, measurements and evidence.
 
+pub mod cost;
+pub mod limit;
+pub(crate) mod measurements;
+pub mod panics;
+pub mod usual;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::PathBuf;
@@ -11,10 +17,10 @@ use contract::{Address, Bug, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
 use sim::{Digest, WorldStats};
 
-use crate::counts::Seen;
-pub use crate::counts::{Availability, Operations, Storage, TransactionCounts};
-use crate::limit::Unfinished;
-use crate::plan::{Action, Cause, Limits};
+use self::limit::Unfinished;
+use crate::measure::counts::Seen;
+pub use crate::measure::counts::{Availability, Operations, Storage, TransactionCounts};
+use crate::spec::plan::{Action, Cause, Limits};
 
 /// Whether all checks passed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use contract::{Effect, Epoch, Index, Membership, NodeId, Replica, RequestId, Role, View};
 
-use crate::monitor::Broken;
+use crate::watch::monitor::Broken;
 
 /// Counts the messages and reads that the group's replicas have received.
 type Tick = u64;

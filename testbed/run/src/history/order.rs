@@ -8,7 +8,7 @@ use checker::Spec;
 use checker::models::Kv;
 use contract::{Address, ClientId, Entry, EventKind, Index, OpId, Outcome};
 
-use crate::records::Records;
+use crate::history::records::Records;
 
 /// Returns the client and the sequence number of the request that an encoded command holds.
 pub type RequestOf = fn(&[u8]) -> (ClientId, u64);

@@ -4,8 +4,8 @@ use checker::formats::Recording;
 use contract::History;
 use contract::kv::{Op, Ret};
 
-use crate::context::RunResult;
-use crate::records::{Recorded, TransactionHistory};
+use crate::harness::context::RunResult;
+use crate::history::records::{Recorded, TransactionHistory};
 use crate::spec::RunSpec;
 use crate::workload::transactions;
 

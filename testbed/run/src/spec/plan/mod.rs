@@ -26,7 +26,7 @@ pub use self::predicate::{Event, Field, Predicate};
 pub use self::target::{Cast, Roles, Shape, Target, Targets};
 pub use self::transactions::{CommitMode, Isolation, TransactionPlan};
 pub use crate::compat::{EnginePlan, Plan};
-pub use crate::words::{Compare, NoPredicate, words};
+pub use crate::measure::words::{Compare, NoPredicate, words};
 
 /// A deprecated alias of [`Targets`].
 #[deprecated(note = "it is called `Targets`")]

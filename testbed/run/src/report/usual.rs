@@ -10,7 +10,7 @@ use std::fmt;
 use serde::Serialize;
 
 use crate::measure::Claim;
-use crate::measurements::Measurements;
+use crate::report::measurements::Measurements;
 
 /// By this factor the odds of a claim may fall without an alarm, since its share is an estimate.
 const TOLERATED: f64 = 1.3;

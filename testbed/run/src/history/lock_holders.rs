@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use contract::ClientId;
 
-use crate::counts::LockAcquisitionCounts;
+use crate::measure::counts::LockAcquisitionCounts;
 
 /// The lock that each client holds.
 #[derive(Debug, Default)]

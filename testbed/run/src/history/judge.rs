@@ -16,8 +16,8 @@ use contract::kv::{Op, Ret};
 use contract::{History, OpId, Time};
 use timeline::{Blame, Recorder};
 
-use crate::limit::{Ask, Exceeded};
-use crate::records::{Records, TransactionHistory};
+use crate::history::records::{Records, TransactionHistory};
+use crate::report::limit::{Ask, Exceeded};
 use crate::report::{Finding, Verdict};
 use crate::spec::RunSpec;
 
@@ -285,7 +285,7 @@ mod tests {
     use contract::ClientId;
 
     use super::*;
-    use crate::records::TransactionActions;
+    use crate::history::records::TransactionActions;
 
     #[test]
     fn reading_a_write_of_an_unfinished_transaction_is_not_a_violation() {

@@ -17,8 +17,8 @@ use serde::{Deserialize, Serialize};
 pub(crate) use self::replicas::GroupCoverage;
 pub use crate::compat::collect;
 use crate::hash;
+use crate::history::records::Records;
 use crate::measure::{MEASURES, SAMPLE_MEASURES, Sample};
-use crate::records::Records;
 use crate::spec::RunSpec;
 
 /// The first visit of a run to a state.

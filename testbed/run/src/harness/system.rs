@@ -6,10 +6,10 @@ use contract::{FailureModel, NodeId, OpId, Time, WireSize};
 use sim::fault::Fault;
 use sim::{CrashReport, Event, Injected, World};
 
+use crate::history::records::Records;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Nemesis};
-use crate::panics::Caught;
-use crate::records::Records;
+use crate::report::panics::Caught;
 use crate::report::{Finding, Fired, Verdict};
 
 /// The nodes and clients of a run.

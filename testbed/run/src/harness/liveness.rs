@@ -3,11 +3,11 @@
 use contract::{NodeId, Time};
 use sim::World;
 
-use crate::plan::Core;
-use crate::records::Records;
+use crate::harness::system::SystemUnderTest;
+use crate::history::records::Records;
 use crate::report::Finding;
 use crate::spec::RunSpec;
-use crate::system::SystemUnderTest;
+use crate::spec::plan::Core;
 
 const CHECK: &str = "liveness";
 

@@ -1,5 +1,11 @@
 //! The event loop and the verdict of a run, for any system under test.
 
+pub(crate) mod context;
+mod expectations;
+mod liveness;
+pub(crate) mod recording;
+pub(crate) mod system;
+
 use std::cell::{Cell, RefCell};
 use std::fmt::Display;
 use std::hash::Hash;
@@ -10,22 +16,23 @@ use contract::{Address, GroupId, LogShape, NodeId, Replica, Time, WireSize};
 use sim::{Event, World, WorldConfig};
 use timeline::{Blame, Recorder};
 
-use crate::context::{RunContext, RunResult};
-use crate::counts::Operations;
-use crate::coverage::Coverage;
-use crate::expectations::MetricSnapshots;
-use crate::judge::HistoryCheck;
-use crate::limit::{self, Ask, Exceeded, Unfinished};
+use self::context::{RunContext, RunResult};
+use self::expectations::MetricSnapshots;
+use self::system::SystemUnderTest;
+use crate::history::judge::HistoryCheck;
+use crate::history::progress::OperationProgress;
+use crate::history::records::{Records, SharedRecords};
 use crate::measure::Sample;
-use crate::measurements::Measurements;
+use crate::measure::counts::Operations;
 use crate::nemesis::{CallTraps, Nemesis, SharedAlarms, SystemFeeds, Wake};
-use crate::progress::OperationProgress;
-use crate::records::{Records, SharedRecords};
+use crate::observe;
+use crate::report::limit::{self, Ask, Exceeded, Unfinished};
+use crate::report::measurements::Measurements;
+use crate::report::panics;
 use crate::report::{Finding, Latency, Report, Verdict};
 use crate::spec::RunSpec;
-use crate::system::SystemUnderTest;
+use crate::watch::coverage::Coverage;
 use crate::watch::{Alert, Surroundings, Watch};
-use crate::{liveness, observe, panics};
 
 /// How often a system is asked whether it still [needs overtime](SystemUnderTest::needs_overtime).
 const OVERTIME_STEP: Duration = Duration::from_millis(10);

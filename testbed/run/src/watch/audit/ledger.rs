@@ -7,7 +7,7 @@ use contract::{
     Replica, Token, View,
 };
 
-use crate::monitor::{Broken, fingerprint};
+use crate::watch::monitor::{Broken, fingerprint};
 
 /// The token of the records that a restart has found. All others are higher.
 const RECOVERED: Token = Token(0);

@@ -118,7 +118,7 @@ mod tests {
             catch(|| assert!(index > 90, "entry {index} is gone")).expect_err("the assertion should panic")
         };
         let (one, other) = (failed(7), failed(89));
-        assert_eq!(one.signature(), "assertion/testbed/run/src/panics.rs: entry # is gone");
+        assert_eq!(one.signature(), "assertion/testbed/run/src/report/panics.rs: entry # is gone");
         assert_eq!(one.signature(), other.signature(), "numbers should not affect the signature");
         let elsewhere =
             catch(|| assert_eq!(1, 2, "deliberate test failure")).expect_err("the assertion should panic");

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use contract::Time;
 
-use crate::cost;
 use crate::measure::{Expectation, Sample, TimingLog, Window};
 use crate::nemesis::{FaultTarget, Wake};
 use crate::report::Finding;
+use crate::report::cost;
 use crate::spec::RunSpec;
 
 /// The samples at the bounds of the expectations' windows.

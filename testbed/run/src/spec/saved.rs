@@ -7,7 +7,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use tempfile::Builder;
 
-/// The format of an exploration's counterexample, and of a run that is saved as a [`Plan`](crate::plan::Plan).
+/// The format of an exploration's counterexample, and of a run that is saved as a [`Plan`](crate::spec::plan::Plan).
 pub const FORMAT: u32 = 2;
 /// The format of a run that is saved as a [`RunSpec`](crate::RunSpec).
 pub const SPEC_FORMAT: u32 = 3;

@@ -1,0 +1,7 @@
+//! The history of a run: what its clients saw, and the judgement on it.
+
+pub(crate) mod judge;
+pub(crate) mod lock_holders;
+pub(crate) mod order;
+pub(crate) mod progress;
+pub mod records;
