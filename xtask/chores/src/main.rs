@@ -91,9 +91,9 @@ enum Chore {
         #[arg(long, value_name = "TEXT")]
         only: Vec<String>,
     },
-    /// Compare the release build's instruction counts and each crate's code size with the recorded figures.
+    /// Compare the release build's instruction counts with their record, and report each crate's code size.
     Cost {
-        /// Record the figures instead.
+        /// Record the instruction counts instead.
         #[arg(long)]
         write: bool,
     },

@@ -1,31 +1,18 @@
-//! Recorded figures, and their comparison with measured ones.
+//! Recorded instruction counts, and their comparison with measured ones.
 //!
-//! The first line of a record's file names the toolchain. Each other line holds a name, a tab and a number.
+//! The first line of the record's file names the toolchain. Each other line holds a name, a tab and a number.
 
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::{fmt, fs, io};
 
+/// The record, from the repository's root.
+pub(super) const FILE: &str = "xtask/cost.tsv";
 /// How far a figure may move without a new record. Instruction counts differ a little between processors.
 const TOLERANCE_PERCENT: u64 = 5;
 
-/// Figures by the name of a run or a crate.
+/// Figures by the name of a run.
 pub(super) type Measurements = BTreeMap<String, u64>;
-
-/// A kind of figure.
-pub(super) struct CostMetric {
-    /// The record's file, from the repository's root.
-    pub(super) file: &'static str,
-    pub(super) unit: &'static str,
-    pub(super) limit: ForbiddenChange,
-}
-
-/// The change in a figure that fails the check, if it exceeds the tolerance.
-#[derive(Clone, Copy)]
-pub(super) enum ForbiddenChange {
-    Rise,
-    RiseOrFall,
-}
 
 #[derive(Debug, PartialEq)]
 pub(super) struct CostBaseline {
@@ -37,41 +24,38 @@ pub(super) struct CostBaseline {
 /// A measured figure and its record.
 pub(super) struct BaselineComparison<'a> {
     name: &'a str,
-    pub(super) recorded: Option<u64>,
+    recorded: Option<u64>,
     measured: u64,
 }
 
-impl CostMetric {
-    pub(super) fn save(&self, root: &Path, measured: &CostBaseline) -> io::Result<()> {
-        fs::write(root.join(self.file), measured.to_string())?;
-        println!("recorded in {}", self.file);
+impl CostBaseline {
+    pub(super) fn save(&self, root: &Path) -> io::Result<()> {
+        fs::write(root.join(FILE), self.to_string())?;
+        println!("recorded in {FILE}");
         Ok(())
     }
 
     /// Prints each figure with its change. Returns whether the figures agree with the record.
-    pub(super) fn check(&self, root: &Path, measured: &CostBaseline) -> io::Result<bool> {
-        let Self { file, unit, limit } = *self;
-        let text = fs::read_to_string(root.join(file));
-        let text = text.map_err(|error| io::Error::new(error.kind(), format!("{file}: {error}")))?;
-        let recorded = CostBaseline::parse(file, &text)?;
-        for change in measured.changes(&recorded) {
-            let mark = if change.exceeds(limit) { "  <- differs" } else { "" };
-            println!("{:<18} {:>14} {unit}, {change}{mark}", change.name, change.measured);
+    pub(super) fn check(&self, root: &Path) -> io::Result<bool> {
+        let text = fs::read_to_string(root.join(FILE));
+        let text = text.map_err(|error| io::Error::new(error.kind(), format!("{FILE}: {error}")))?;
+        let recorded = Self::parse(FILE, &text)?;
+        for change in self.changes(&recorded) {
+            let mark = if change.exceeds_tolerance() { "  <- differs" } else { "" };
+            println!("{:<18} {:>14} instructions, {change}{mark}", change.name, change.measured);
         }
-        if recorded.toolchain != measured.toolchain {
-            println!("{file} is not enforced: it was recorded with {}", recorded.toolchain);
+        if recorded.toolchain != self.toolchain {
+            println!("{FILE} is not enforced: it was recorded with {}", recorded.toolchain);
         }
-        let agrees = measured.agrees_with(&recorded, limit);
+        let agrees = self.agrees_with(&recorded);
         if !agrees {
             eprintln!(
-                "cost: over {TOLERANCE_PERCENT} % off {file}. `cargo xtask cost --write` records new figures."
+                "cost: over {TOLERANCE_PERCENT} % off {FILE}. `cargo xtask cost --write` records new figures."
             );
         }
         Ok(agrees)
     }
-}
 
-impl CostBaseline {
     pub(super) fn parse(file: &str, text: &str) -> io::Result<Self> {
         let figure = |line: &str| {
             let figure = line
@@ -94,8 +78,9 @@ impl CostBaseline {
         })
     }
 
-    fn agrees_with(&self, recorded: &Self, limit: ForbiddenChange) -> bool {
-        self.toolchain != recorded.toolchain || !self.changes(recorded).any(|change| change.exceeds(limit))
+    fn agrees_with(&self, recorded: &Self) -> bool {
+        self.toolchain != recorded.toolchain
+            || !self.changes(recorded).any(|change| change.exceeds_tolerance())
     }
 }
 
@@ -107,14 +92,14 @@ impl fmt::Display for CostBaseline {
 }
 
 impl BaselineComparison<'_> {
-    /// A figure without a record exceeds every limit. Otherwise code could move to a new crate unnoticed.
-    pub(super) fn exceeds(&self, limit: ForbiddenChange) -> bool {
-        let Some(recorded) = self.recorded else { return true };
-        let difference = match limit {
-            ForbiddenChange::Rise => self.measured.saturating_sub(recorded),
-            ForbiddenChange::RiseOrFall => self.measured.abs_diff(recorded),
-        };
-        difference * 100 > recorded * TOLERANCE_PERCENT
+    /// A fall counts too, so that the record stays tight. So does a figure without a record.
+    pub(super) fn exceeds_tolerance(&self) -> bool {
+        self.recorded
+            .is_none_or(|recorded| self.measured.abs_diff(recorded) * 100 > recorded * TOLERANCE_PERCENT)
+    }
+
+    pub(super) fn is_rise(&self) -> bool {
+        self.recorded.is_some_and(|recorded| self.measured > recorded)
     }
 }
 
@@ -133,46 +118,44 @@ mod tests {
         CostBaseline::parse("test.tsv", text).expect("the test baseline should parse")
     }
 
-    /// Whether figures agree with a record of 1000 for `sim` and 0 for `pins`.
-    fn agrees(measured: &str, limit: ForbiddenChange) -> bool {
-        record(measured).agrees_with(&record("rustc 1\nsim\t1000\npins\t0"), limit)
+    /// Whether figures agree with a record of 1000 for `busy` and 0 for `idle`.
+    fn agrees(measured: &str) -> bool {
+        record(measured).agrees_with(&record("rustc 1\nbusy\t1000\nidle\t0"))
     }
 
     #[test]
     fn cost_more_than_five_percent_above_the_baseline_fails_the_check() {
-        assert!(agrees("rustc 1\nsim\t1050\npins\t0", ForbiddenChange::Rise));
-        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", ForbiddenChange::Rise));
-        assert!(!agrees("rustc 1\nsim\t1051\npins\t0", ForbiddenChange::RiseOrFall));
-        assert!(!agrees("rustc 1\nsim\t1000\npins\t1", ForbiddenChange::Rise));
+        assert!(agrees("rustc 1\nbusy\t1050\nidle\t0"));
+        assert!(!agrees("rustc 1\nbusy\t1051\nidle\t0"));
+        assert!(!agrees("rustc 1\nbusy\t1000\nidle\t1"));
     }
 
     #[test]
-    fn large_drop_in_cost_fails_only_a_two_sided_check() {
-        assert!(agrees("rustc 1\nsim\t1", ForbiddenChange::Rise));
-        assert!(agrees("rustc 1\nsim\t950", ForbiddenChange::RiseOrFall));
-        assert!(!agrees("rustc 1\nsim\t949", ForbiddenChange::RiseOrFall));
+    fn cost_more_than_five_percent_below_the_baseline_fails_the_check() {
+        assert!(agrees("rustc 1\nbusy\t950"));
+        assert!(!agrees("rustc 1\nbusy\t949"));
     }
 
     #[test]
     fn measurement_missing_from_the_baseline_fails_the_check() {
-        assert!(!agrees("rustc 1\nsim\t1000\nnew\t1", ForbiddenChange::Rise));
+        assert!(!agrees("rustc 1\nbusy\t1000\nnew\t1"));
     }
 
     #[test]
     fn baseline_from_another_toolchain_is_not_enforced() {
-        assert!(agrees("rustc 2\nsim\t2000", ForbiddenChange::Rise));
+        assert!(agrees("rustc 2\nbusy\t2000"));
     }
 
     #[test]
     fn baseline_round_trips_through_its_text_format() {
-        let original = record("rustc 1\nsim\t1000\npins\t0");
+        let original = record("rustc 1\nbusy\t1000\nidle\t0");
         assert_eq!(record(&original.to_string()), original);
     }
 
     #[test]
     fn malformed_line_in_the_baseline_file_is_an_error() {
-        let error = CostBaseline::parse("test.tsv", "rustc 1\nsim 1000")
+        let error = CostBaseline::parse("test.tsv", "rustc 1\nbusy 1000")
             .expect_err("a line without a tab should be rejected");
-        assert_eq!(error.to_string(), "test.tsv: `sim 1000` is not a name, a tab and a number");
+        assert_eq!(error.to_string(), "test.tsv: `busy 1000` is not a name, a tab and a number");
     }
 }

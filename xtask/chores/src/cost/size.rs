@@ -1,30 +1,29 @@
 //! The code size of each crate: the text sections of the object files in its rlib.
 //!
 //! Generic code counts in each crate that instantiates it. Code that the linker discards counts too, because it
-//! takes time to compile.
+//! takes time to compile. With link-time optimisation, an rlib holds only bitcode, and its size reads as zero.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 use std::process::Command;
 
-use super::record::Measurements;
 use crate::process::output;
 use crate::release;
 
-/// Builds the release binary, and returns the bytes of code in each workspace crate that it links.
-pub(super) fn measure(root: &Path) -> io::Result<Measurements> {
-    let mut sizes = Measurements::new();
+/// Builds the release binary, and prints the bytes of code in each workspace crate that it links.
+pub(super) fn report(root: &Path) -> io::Result<()> {
+    let mut sizes = BTreeMap::new();
     for (name, rlib) in release::libraries(root)? {
         // `size` is part of GNU binutils.
         let sections = output(Command::new("size").args(["--format=sysv", "--radix=10"]).arg(rlib))?;
         sizes.insert(name, text_bytes(&sections));
     }
-    // With link-time optimisation, an rlib holds only bitcode and its code size reads as zero. Fail here, because
-    // zero would pass every size limit.
-    if sizes.values().all(|bytes| *bytes == 0) {
-        return Err(io::Error::other("no rlib of the release build has a text section"));
+    for (name, bytes) in &sizes {
+        println!("{name:<18} {bytes:>14} bytes of code");
     }
-    Ok(sizes)
+    println!("{:<18} {:>14} bytes of code", "all crates", sizes.values().sum::<u64>());
+    Ok(())
 }
 
 /// Sums the text sections in the output of `size`. Each function has its own section, `.text.NAME`.
