@@ -1,6 +1,6 @@
 //! `cargo xtask soak`: sweeps every scenario of our own code with fresh seeds.
 //!
-//! `.ci/run` uses fixed seeds, so that a rare old bug cannot reject an unrelated change. A soak looks for those bugs.
+//! CI uses fixed seeds, so that a rare old bug cannot reject an unrelated change. A soak looks for those bugs.
 
 use std::io;
 use std::path::Path;

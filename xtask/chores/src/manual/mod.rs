@@ -4,7 +4,7 @@
 //! |---|---|
 //! | a `console` block | commands after `$ `, each followed by its output; see [`session`] |
 //! | a block marked `file=NAME` | a file that later commands of the page read |
-//! | an `sh` block | commands that need the checkout; each must be a line of `.ci/run` |
+//! | an `sh` block | commands that need the checkout; each must be a line of `.ci/run` or `.ci/full` |
 //! | `<!--table:NAME-->` … `<!--end-->` | a table of [`tables`] |
 //!
 //! It also draws the pictures of the [`lessons`].
@@ -96,10 +96,10 @@ fn block(root: &Path, info: &str, body: &str, session: &mut ShellSession) -> io:
         _ if let Some(name) = info.strip_prefix("table:") => return tables::named(root, name),
         _ if let Some((_, name)) = info.split_once(" file=") => session.save(name, body)?,
         "sh" => {
-            let ci = fs::read_to_string(root.join(".ci/run"))?;
+            let ci = fs::read_to_string(root.join(".ci/run"))? + &fs::read_to_string(root.join(".ci/full"))?;
             let mut commands = body.lines().filter_map(|line| line.split(" #").next()).map(str::trim);
-            if let Some(command) = commands.find(|command| !ci.lines().any(|line| line == *command)) {
-                return Err(io::Error::other(format!("`.ci/run` does not run `{command}`")));
+            if let Some(command) = commands.find(|command| !ci.lines().any(|line| line.trim() == *command)) {
+                return Err(io::Error::other(format!("CI does not run `{command}`")));
             }
         }
         "rust" | "toml" | "json" | "yaml" | "text" => {}
