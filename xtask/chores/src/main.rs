@@ -78,7 +78,7 @@ enum Chore {
         #[arg(long, default_value_t = 7)]
         runs: usize,
         /// Build another commit too, and compare the whole program with it in one run. `bugs` and `build` default to
-        /// the latest release.
+        /// version 0.2.0.
         #[arg(long, value_name = "REV")]
         against: Option<String>,
         /// How many rows the storage engines have.
@@ -171,7 +171,7 @@ fn main() -> ExitCode {
         Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
         Chore::Bench { what, runs, rows, against, only, seconds } => {
             let peers = root.join("xtask/peers");
-            let other = against.as_deref().unwrap_or(release::LATEST);
+            let other = against.as_deref().unwrap_or(release::BASELINE);
             let measured = match what {
                 bench::Suite::Bugs => against::bugs::run(root, other, runs, seconds, &only),
                 bench::Suite::Build => against::build::run(root, other),

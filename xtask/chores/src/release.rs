@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use crate::process::output;
 
-/// The commit of the latest release, 0.2.0.
-pub(crate) const LATEST: &str = "cc2dbea";
+/// The commit of 0.2.0, the oldest release with real servers. Upgrades start from it, and benchmarks use its scenarios.
+pub(crate) const BASELINE: &str = "cc2dbea";
 
 /// Checks a commit out below `target/against`, in a folder with its short name.
 pub(crate) fn checkout(root: &Path, revision: &str) -> io::Result<PathBuf> {

@@ -8,7 +8,7 @@ use contract::NodeId;
 use rig::client::{Connection, Reply};
 use rig::cluster::{Cluster, Launch};
 
-use crate::release::{LATEST, build, checkout};
+use crate::release::{BASELINE, build, checkout};
 
 /// The writes of one phase. They outrun the log, and their values make a snapshot of several chunks.
 const PHASE_WRITES: u32 = 5000;
@@ -20,7 +20,7 @@ type Outcome<T> = Result<T, Box<dyn Error>>;
 
 /// Upgrades a cluster for each protocol, and a single server for each engine. `from` is the older `seedbed`.
 pub(crate) fn run(root: &Path, from: Option<PathBuf>) -> Outcome<()> {
-    let old = from.map_or_else(|| build(&checkout(root, LATEST)?), Ok)?;
+    let old = from.map_or_else(|| build(&checkout(root, BASELINE)?), Ok)?;
     let new = build(root)?;
     let clusters =
         [("raft", "lsm"), ("multi-paxos", "btree"), ("zab", "lsm"), ("vr", "lsm")].map(|it| (3, it));

@@ -8,7 +8,7 @@ use std::process::Command;
 use super::{ResourceUsage, measure_together, measure_with_orphans};
 use crate::bench;
 use crate::process::output;
-use crate::release::{LATEST, build, checkout};
+use crate::release::{BASELINE, build, checkout};
 
 /// One kind of work: its name and the arguments of `seedbed` for it.
 struct Workload {
@@ -61,7 +61,7 @@ fn workloads(released: &Path, other: &Path, scratch: &Path) -> io::Result<Vec<Wo
         sweep("50 seeds of ZAB's swarm", scenario("zab/swarm.toml"), "0..50"),
         sweep("5 seeds of the transactions' swarm", scenario("percolator/swarm.toml"), "0..5"),
     ];
-    // No release runs commands yet, so this scenario comes from the other commit.
+    // The baseline runs no commands, so this scenario comes from the other commit.
     let etcd = other.join("scenarios/real/etcd.toml");
     if etcd.exists() && Command::new("etcd").arg("--version").output().is_ok() {
         let mut workload = Workload { has_guests: true, ..run("three etcd servers without faults", etcd) };
@@ -78,8 +78,8 @@ pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
     let (other, scratch) = (checkout(root, revision)?, root.join("target/against"));
     let short = other.file_name().unwrap_or_default().to_string_lossy();
     let (old, new) = (build(&other)?, build(root)?);
-    // That is the latest release, unless the other commit is older.
-    let base = output(Command::new("git").current_dir(root).args(["merge-base", LATEST, revision]))?;
+    // That is the baseline, unless the other commit is older.
+    let base = output(Command::new("git").current_dir(root).args(["merge-base", BASELINE, revision]))?;
     let workloads = workloads(&checkout(root, &base)?, &other, &scratch)?;
 
     println!("this tree : {short}, median (least to most) of {runs} pairs; below 1 is better");
