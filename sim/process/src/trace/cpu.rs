@@ -4,7 +4,6 @@ use std::arch::x86_64::__cpuid_count;
 
 use nix::libc::user_regs_struct;
 
-use super::cpuid_trap;
 use super::page::SharedPage;
 
 /// The time-stamp counter runs at 2 GHz.
@@ -36,7 +35,6 @@ fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
     const RDRAND: u32 = 1 << 30;
     const RDSEED_RTM_HLE: u32 = 1 << 18 | 1 << 11 | 1 << 4;
     const RDPID: u32 = 1 << 22;
-    cpuid_trap::lift();
     let real = __cpuid_count(leaf, subleaf);
     match (leaf, subleaf) {
         (1, _) => [real.eax, real.ebx & 0x00ff_ffff, real.ecx & !RDRAND, real.edx],

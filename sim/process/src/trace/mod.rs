@@ -2,7 +2,6 @@
 
 pub(crate) mod core_file;
 mod cpu;
-mod cpuid_trap;
 mod elf;
 mod page;
 mod pin;

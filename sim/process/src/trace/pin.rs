@@ -9,8 +9,6 @@ use std::rc::{Rc, Weak};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
 
-use super::cpuid_trap::CpuidTrap;
-
 thread_local! {
     static CURRENT: RefCell<Weak<CorePin>> = const { RefCell::new(Weak::new()) };
 }
@@ -19,8 +17,6 @@ thread_local! {
 pub(crate) struct CorePin {
     before: CpuSet,
     _seat: UnixDatagram,
-    /// It makes the switches on that core cheaper.
-    _trap: Option<CpuidTrap>,
 }
 
 impl CorePin {
@@ -41,7 +37,7 @@ impl CorePin {
         let ((core, seat), mut only) = (take_seat("seedbed-core", &allowed)?, CpuSet::new());
         only.set(core)?;
         sched_setaffinity(Pid::from_raw(0), &only)?;
-        Ok(Self { before, _seat: seat, _trap: CpuidTrap::new() })
+        Ok(Self { before, _seat: seat })
     }
 }
 

@@ -11,7 +11,6 @@ use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
-use super::cpuid_trap::ARCH_SET_CPUID;
 use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
 use super::tracee::{SYSCALL_BYTES, Tracee, path_for_guests};
 use super::{sys, vdso};
@@ -34,6 +33,9 @@ const UNTRACED: [Sysno; 9] = [
     Sysno::set_robust_list,
     Sysno::arch_prctl,
 ];
+
+/// From `asm/prctl.h`.
+const ARCH_SET_CPUID: u64 = 0x1012;
 
 /// The seccomp filter, in the format of seccomp(2). It stops at all but [`UNTRACED`] calls and anonymous mappings.
 fn filter() -> Vec<u8> {
@@ -132,7 +134,7 @@ impl Tracee {
             self.call(Sysno::seccomp, [libc::SECCOMP_SET_MODE_FILTER.into(), 0, program, 0, 0, 0])?;
         }
         // Some processors cannot fault on CPUID. Their guests may then use RDRAND, and a run may not repeat.
-        let _ = self.call(Sysno::arch_prctl, [ARCH_SET_CPUID as u64, 0, 0, 0, 0, 0]);
+        let _ = self.call(Sysno::arch_prctl, [ARCH_SET_CPUID, 0, 0, 0, 0, 0]);
         self.start_watchdog()?;
         ptrace::write(self.thread, code, original)?;
         self.registers.set(entry);

@@ -15,10 +15,10 @@ use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
+use super::cpu;
 use super::page::SharedPage;
 pub(crate) use super::sys::SignalRecord;
 use super::sys::{self, Until};
-use super::{cpu, cpuid_trap};
 
 /// The length of the instruction `syscall`.
 pub(super) const SYSCALL_BYTES: u64 = 2;
@@ -66,7 +66,6 @@ impl Tracee {
 
     /// Resumes the thread until its next stop, and returns the status.
     fn step(&self, until: Until, signal: i32) -> nix::Result<i32> {
-        cpuid_trap::renew();
         sys::resume(self.thread, until, signal)?;
         let status = sys::wait(self.thread)?;
         self.is_reaped.set(!libc::WIFSTOPPED(status));
