@@ -11,6 +11,7 @@ use nix::libc;
 use nix::unistd::{AccessFlags, access};
 use program::Node;
 
+use crate::calls::FILTER;
 use crate::changes::Changes;
 use crate::descriptor::{Description, DescriptorTable, Object};
 use crate::files::{Content, DATA, MappedFiles, normalize};
@@ -158,7 +159,7 @@ impl Linux {
         let folder = path.parent().unwrap_or(&path).display();
         real.arg0(&path).args(&command.arguments).env_clear().env("PATH", format!("{folder}:{PATH}"));
         real.envs(ENVIRONMENT).envs(&command.environment);
-        let tracee = Tracee::spawn(real, Rc::clone(&kernel.page), kernel.random_bytes())?;
+        let tracee = Tracee::spawn(real, &FILTER, Rc::clone(&kernel.page), kernel.random_bytes())?;
         self.reveal(&path);
         (kernel.observer)(Observation::HostPath(&path));
         kernel.observe_image(&tracee);

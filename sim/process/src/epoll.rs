@@ -3,11 +3,21 @@
 use std::cell::RefCell;
 use std::rc::{Rc, Weak};
 
+use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
 use crate::descriptor::{Description, Object};
 use crate::thread::Thread;
+
+/// `struct epoll_event` of `include/uapi/linux/eventpoll.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C, packed)]
+pub(crate) struct EpollEvent {
+    events: u32,
+    data: u64,
+}
+const _: () = assert!(size_of::<EpollEvent>() == size_of::<libc::epoll_event>());
 
 struct Watch {
     number: i32,
@@ -44,8 +54,7 @@ impl Epoll {
         operation: i32,
         number: i32,
         target: &Rc<Description>,
-        events: u32,
-        data: u64,
+        EpollEvent { events, data }: EpollEvent,
     ) -> nix::Result<()> {
         match &target.object {
             Object::File(_) => return Err(Errno::EPERM),
@@ -80,12 +89,12 @@ impl Epoll {
         self.0.borrow().iter().any(|watch| watch.events(thread).is_some())
     }
 
-    /// Reports up to `most` watches, each as its events and data.
-    pub(crate) fn take_events(&self, thread: &Thread, most: usize) -> Vec<(u32, u64)> {
+    /// Reports up to `most` watches.
+    pub(crate) fn take_events(&self, thread: &Thread, most: usize) -> Vec<EpollEvent> {
         let (mut reports, mut watches) = (Vec::new(), self.0.borrow_mut());
         for (index, watch) in watches.iter_mut().enumerate() {
             let Some(events) = watch.events(thread) else { continue };
-            reports.push((events, watch.data));
+            reports.push(EpollEvent { events, data: watch.data });
             watch.reported = watch.description.upgrade().and_then(|description| description.edges());
             watch.events = watch.events.filter(|wanted| wanted & libc::EPOLLONESHOT as u32 == 0);
             if reports.len() == most {

@@ -8,6 +8,7 @@ use std::rc::Rc;
 
 use nix::sys::signal::Signal;
 
+use crate::abi::Limit;
 use crate::descriptor::{Description, DescriptorTable};
 use crate::files::DATA;
 use crate::signal::{PendingSignals, SignalAction};
@@ -71,8 +72,8 @@ pub(crate) struct Inheritance {
     pub(crate) umask: u64,
     /// A missing signal has the default action.
     pub(crate) actions: BTreeMap<i32, SignalAction>,
-    /// The limits that the guest has changed, each soft and hard. They are reported, but not enforced.
-    pub(crate) limits: BTreeMap<u32, [u64; 2]>,
+    /// The limits that the guest has changed. They are reported, but not enforced.
+    pub(crate) limits: BTreeMap<u32, Limit>,
 }
 
 impl Inheritance {

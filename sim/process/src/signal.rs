@@ -6,12 +6,17 @@
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 
+use bytemuck::{Pod, Zeroable};
 use nix::libc;
 
+use crate::abi::SignalRecord;
 use crate::process::Exit;
-use crate::trace::{SignalRecord, USER_ID};
+use crate::trace::USER_ID;
 
 pub(crate) const SIGNAL_MAX: i32 = 64;
+
+/// `sigset_t` of `arch/x86/include/asm/signal.h`. See [`bit`].
+pub(crate) type SignalSet = u64;
 
 /// A signal with the details that its handler sees.
 #[derive(Clone, Copy)]
@@ -39,9 +44,8 @@ impl Signal {
     }
 
     pub(crate) fn record(self) -> SignalRecord {
-        let fields =
-            [self.number, 0, self.code, 0, self.sender, USER_ID as i32, self.status].map(i32::to_le_bytes);
-        std::array::from_fn(|index| fields.as_flattened().get(index).copied().unwrap_or(0))
+        let Self { number, code, sender, status } = self;
+        SignalRecord { number, code, sender, user: USER_ID as u32, status, ..SignalRecord::zeroed() }
     }
 }
 
@@ -67,9 +71,15 @@ impl PendingSignals {
     }
 }
 
-/// The kernel's `struct sigaction`: handler, flags, restorer and mask.
-#[derive(Clone, Copy, Default)]
-pub(crate) struct SignalAction(pub(crate) [u64; 4]);
+/// `struct sigaction` of `include/linux/signal_types.h`. That of libc has another order.
+#[derive(Clone, Copy, Default, Pod, Zeroable)]
+#[repr(C)]
+pub(crate) struct SignalAction {
+    handler: usize,
+    flags: u64,
+    restorer: usize,
+    mask: SignalSet,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Disposition {
@@ -80,7 +90,7 @@ pub(crate) enum Disposition {
 
 impl SignalAction {
     pub(crate) fn disposition(self, number: i32) -> Disposition {
-        match (self.0[0] as usize, number) {
+        match (self.handler, number) {
             (libc::SIG_IGN, _) => Disposition::Ignore,
             (libc::SIG_DFL, libc::SIGCHLD..=libc::SIGURG | libc::SIGWINCH) => Disposition::Ignore,
             (libc::SIG_DFL, _) => Disposition::Terminate,
@@ -89,11 +99,12 @@ impl SignalAction {
     }
 
     pub(crate) fn has(self, flag: i32) -> bool {
-        self.0[1] & u64::from(flag as u32) != 0
+        self.flags & u64::from(flag as u32) != 0
     }
 
     /// The action that a new image inherits.
     pub(crate) fn after_exec(self) -> Self {
-        Self([u64::from(self.0[0] as usize == libc::SIG_IGN), 0, 0, 0])
+        let handler = if self.handler == libc::SIG_IGN { libc::SIG_IGN } else { libc::SIG_DFL };
+        Self { handler, ..Self::default() }
     }
 }

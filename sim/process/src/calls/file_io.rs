@@ -1,19 +1,50 @@
 //! Calls on open files, other than reading and writing.
 
+use std::mem::offset_of;
+
+use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::errno::Errno;
 use nix::libc;
 
+use super::arguments::{Fd, Flags};
 use super::{Call, Patience, Reply};
+use crate::abi::{Ptr, Span};
 use crate::descriptor::{Description, Object};
 use crate::files::{Content, Lock, LockOwner, Metadata, OpenFile, Place, VolumeFile};
 
+/// `struct linux_dirent64` of `include/linux/dirent.h`, up to its name.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C, packed)]
+struct EntryHeader {
+    inode: u64,
+    next_position: u64,
+    /// With the name and its padding.
+    len: u16,
+    kind: u8,
+}
+
+/// `struct flock` of `include/uapi/asm-generic/fcntl.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct RecordLock {
+    kind: i16,
+    whence: i16,
+    padding: u32,
+    start: u64,
+    /// Zero means all bytes from the start on.
+    len: i64,
+    holder: i32,
+    end_padding: u32,
+}
+const _: () = assert!(size_of::<RecordLock>() == size_of::<libc::flock>());
+
 impl Call<'_> {
-    pub(super) async fn seek(&self, descriptor: u64, offset: u64, whence: u64) -> Reply {
+    pub(super) async fn seek(&self, descriptor: Fd, offset: u64, whence: i32) -> Reply {
         let description = self.description(descriptor)?;
         let Object::File(file) = &description.object else { return Err(Errno::ESPIPE.into()) };
         let size =
             async || self.kernel.files.metadata_of(file, self.thread).await.map(|metadata| metadata.size);
-        let position = match whence as i32 {
+        let position = match whence {
             libc::SEEK_SET => Some(offset),
             libc::SEEK_CUR => file.position.get().checked_add_signed(offset as i64),
             libc::SEEK_END => size().await?.checked_add_signed(offset as i64),
@@ -28,9 +59,8 @@ impl Call<'_> {
         Ok(position)
     }
 
-    /// Writes `struct linux_dirent64`. The position of a folder counts its entries.
-    pub(super) async fn read_directory(&self, descriptor: u64, address: u64, len: u64) -> Reply {
-        const HEADER_BYTES: usize = 19;
+    /// The position of a folder counts its entries.
+    pub(super) async fn read_directory(&self, descriptor: Fd, buffer: Span) -> Reply {
         let description = self.description(descriptor)?;
         let Object::File(OpenFile { path, position, content: Content::Directory(entries) }) =
             &description.object
@@ -42,26 +72,26 @@ impl Call<'_> {
         }
         let mut bytes = Vec::new();
         for (name, kind) in entries.borrow().iter().skip(position.get() as usize) {
-            let size = (HEADER_BYTES + name.len() + 1).next_multiple_of(8);
+            let size = (size_of::<EntryHeader>() + name.len() + 1).next_multiple_of(8);
             let end = bytes.len() + size;
-            if end > len as u32 as usize {
+            if end > buffer.len as u32 as usize {
                 return if bytes.is_empty() {
                     Err(Errno::EINVAL.into())
                 } else {
-                    self.scatter(&[(address, len)], &bytes)
+                    self.scatter(&[buffer], &bytes)
                 };
             }
             position.update(|position| position + 1);
-            bytes.extend(
-                [Metadata::made_up(0, name).inode, position.get()].map(u64::to_le_bytes).as_flattened(),
-            );
-            bytes.extend((size as u16).to_le_bytes().into_iter().chain([*kind]).chain(name.bytes()));
+            let inode = Metadata::made_up(0, name).inode;
+            let header = EntryHeader { inode, next_position: position.get(), len: size as u16, kind: *kind };
+            bytes.extend(bytes_of(&header));
+            bytes.extend(name.bytes());
             bytes.resize(end, 0);
         }
-        self.scatter(&[(address, len)], &bytes)
+        self.scatter(&[buffer], &bytes)
     }
 
-    pub(super) async fn sync(&self, descriptor: u64) -> Reply {
+    pub(super) async fn sync(&self, descriptor: Fd) -> Reply {
         let description = self.description(descriptor)?;
         let Object::File(file) = &description.object else { return Err(Errno::EINVAL.into()) };
         match (&file.content, self.kernel.files.place(&file.path)) {
@@ -77,12 +107,16 @@ impl Call<'_> {
     }
 
     /// Programs fall back to writing zeros if the file system lacks a mode.
-    pub(super) async fn allocate(&self, descriptor: u64, mode: u64, end: u64) -> Reply {
-        if mode == 0 { self.resize(descriptor, end, false).await } else { Err(Errno::EOPNOTSUPP.into()) }
+    pub(super) async fn allocate(&self, descriptor: Fd, mode: Flags, end: u64) -> Reply {
+        if mode == Flags::NONE {
+            self.resize(descriptor, end, false).await
+        } else {
+            Err(Errno::EOPNOTSUPP.into())
+        }
     }
 
     /// `ftruncate`, or `fallocate` if the file must not shrink.
-    pub(super) async fn resize(&self, descriptor: u64, len: u64, may_shrink: bool) -> Reply {
+    pub(super) async fn resize(&self, descriptor: Fd, len: u64, may_shrink: bool) -> Reply {
         let description = self.description(descriptor)?;
         let file = on_volume(&description).filter(|_| description.has(libc::O_ACCMODE) && len as i64 >= 0);
         let file = file.ok_or(Errno::EINVAL)?;
@@ -92,25 +126,30 @@ impl Call<'_> {
         Ok(0)
     }
 
-    pub(super) async fn flock(&self, descriptor: u64, operation: u64) -> Reply {
-        let (description, operation) = (self.description(descriptor)?, operation as i32);
+    pub(super) async fn flock(&self, descriptor: Fd, operation: Flags) -> Reply {
+        let description = self.description(descriptor)?;
         // No guest can change any other file, so a lock on it would guard nothing.
         let Some(file) = on_volume(&description) else { return Ok(0) };
-        let is_exclusive = operation & libc::LOCK_EX != 0;
+        let is_exclusive = operation.has(libc::LOCK_EX);
         let lock = Lock { owner: LockOwner::Flock(file.number), bytes: 0..u64::MAX, is_exclusive };
-        self.set_lock(file, lock, operation & libc::LOCK_UN != 0, operation & libc::LOCK_NB == 0).await
+        self.set_lock(file, lock, operation.has(libc::LOCK_UN), !operation.has(libc::LOCK_NB)).await
     }
 
     /// The commands of `fcntl` that take a `struct flock`.
-    pub(super) async fn lock_record(&self, description: &Description, command: i32, address: u64) -> Reply {
+    pub(super) async fn lock_record(
+        &self,
+        description: &Description,
+        command: i32,
+        record: Ptr<RecordLock>,
+    ) -> Reply {
         let (Object::File(OpenFile { position, .. }), Some(file)) =
             (&description.object, on_volume(description))
         else {
             return Err(Errno::ENOLCK.into());
         };
-        let [head, start, len] = self.tracee.read_words(address)?;
-        let (kind, len) = (i32::from(head as i16), len as i64);
-        let start = start.wrapping_add(match i32::from((head >> 16) as i16) {
+        let RecordLock { kind, whence, start, len, .. } = self.tracee.load(record)?;
+        let kind = i32::from(kind);
+        let start = start.wrapping_add(match i32::from(whence) {
             libc::SEEK_CUR => position.get(),
             libc::SEEK_END => file.size(),
             _ => 0,
@@ -127,12 +166,19 @@ impl Call<'_> {
             return self.set_lock(file, lock, kind == libc::F_UNLCK, blocks).await;
         }
         let Some(Lock { owner, bytes, is_exclusive }) = file.inode.locks.borrow().conflict(&lock) else {
-            return self.put(address, &(libc::F_UNLCK as i16).to_le_bytes());
+            return self.put(record.field(offset_of!(RecordLock, kind)), libc::F_UNLCK as i16);
         };
         let kind = if is_exclusive { libc::F_WRLCK } else { libc::F_RDLCK };
         let len = if bytes.end == u64::MAX { 0 } else { bytes.end - bytes.start };
         let holder = if let LockOwner::Process(id) = owner { id } else { -1 };
-        self.put_words(address, &[kind as u64, bytes.start, len, u64::from(holder as u32)])
+        let conflict = RecordLock {
+            kind: kind as i16,
+            start: bytes.start,
+            len: len as i64,
+            holder,
+            ..RecordLock::zeroed()
+        };
+        self.put(record, conflict)
     }
 
     async fn set_lock(&self, file: &VolumeFile, lock: Lock, unlocks: bool, blocks: bool) -> Reply {

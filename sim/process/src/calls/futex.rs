@@ -6,8 +6,9 @@ use std::rc::Rc;
 use nix::errno::Errno;
 use nix::libc;
 
-use super::time::NANOS;
+use super::arguments::{Clock, FutexOperation, Variadic};
 use super::{Call, Exception, Reply, never_restart};
+use crate::abi::{Ptr, Timespec};
 use crate::polling::POLLING_NAPS;
 use crate::thread::Thread;
 
@@ -62,23 +63,30 @@ impl FutexQueue {
 }
 
 impl Call<'_> {
-    pub(super) async fn futex(&self, [address, operation, value, time, other, third]: [u64; 6]) -> Reply {
-        let (queue, operation, value) = (&self.kernel.futexes, operation as i32, value as u32);
+    /// `limit` is the timeout of a wait, or the most waiters to move to `other`.
+    pub(super) async fn futex(
+        &self,
+        word: Ptr<u32>,
+        FutexOperation(operation): FutexOperation,
+        value: u32,
+        limit: Variadic,
+        other: Ptr<u32>,
+        third: u32,
+    ) -> Reply {
+        let queue = &self.kernel.futexes;
+        let timeout = limit.pointer::<Timespec>();
         let key = FutexKey {
             process: self.thread.process.id,
-            address,
+            address: word.address,
             is_shared: operation & libc::FUTEX_PRIVATE_FLAG == 0,
         };
         match operation & libc::FUTEX_CMD_MASK {
-            libc::FUTEX_WAIT => self.wait_on_futex(key, value, u32::MAX, self.after(time, NANOS)?).await,
+            libc::FUTEX_WAIT => self.wait_on_futex(key, value, u32::MAX, self.after(timeout)?).await,
             libc::FUTEX_WAIT_BITSET => {
-                let clock = if operation & libc::FUTEX_CLOCK_REALTIME == 0 {
-                    libc::CLOCK_MONOTONIC
-                } else {
-                    libc::CLOCK_REALTIME
-                };
-                let deadline = self.duration(time, NANOS)?.map(|time| self.deadline_at(clock as u64, time));
-                self.wait_on_futex(key, value, third as u32, deadline).await
+                let clock =
+                    if operation & libc::FUTEX_CLOCK_REALTIME == 0 { Clock::MONOTONIC } else { Clock::WALL };
+                let deadline = self.duration(timeout)?.map(|time| self.deadline_at(clock, time));
+                self.wait_on_futex(key, value, third, deadline).await
             }
             libc::FUTEX_WAKE => {
                 if self.thread.naps.get() >= POLLING_NAPS {
@@ -86,19 +94,17 @@ impl Call<'_> {
                 }
                 Ok(queue.wake(key, value, u32::MAX))
             }
-            libc::FUTEX_WAKE_BITSET => Ok(queue.wake(key, value, third as u32)),
-            libc::FUTEX_CMP_REQUEUE if self.tracee.read_int(address)? != third as i32 => {
-                Err(Errno::EAGAIN.into())
-            }
+            libc::FUTEX_WAKE_BITSET => Ok(queue.wake(key, value, third)),
+            libc::FUTEX_CMP_REQUEUE if self.tracee.load(word)? != third => Err(Errno::EAGAIN.into()),
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-                Ok(queue.wake(key, value, u32::MAX) + queue.requeue(key, time as u32, other))
+                Ok(queue.wake(key, value, u32::MAX) + queue.requeue(key, limit.int() as u32, other.address))
             }
             _ => Err(Exception::Unsupported(Some("priority inheritance or wake-op"))),
         }
     }
 
     async fn wait_on_futex(&self, key: FutexKey, expected: u32, bits: u32, deadline: Option<u64>) -> Reply {
-        if self.tracee.read_int(key.address)? as u32 != expected {
+        if self.tracee.load(Ptr::<u32>::new(key.address))? != expected {
             return Err(Errno::EAGAIN.into());
         }
         let (queue, id) = (&self.kernel.futexes, self.thread.id);

@@ -2,10 +2,13 @@
 
 use std::os::unix::fs::FileExt;
 
+use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::errno::Errno;
 use nix::libc;
 
+use super::arguments::{Array, Fd, Flags, Slot};
 use super::{Call, Exception, Patience, Reply};
+use crate::abi::Span;
 use crate::descriptor::{Counter, Description, Object};
 use crate::files::{Content, OpenFile, host_errno};
 use crate::signal::Signal;
@@ -15,36 +18,50 @@ const TRANSFER_BYTES_MAX: u64 = 64 << 20;
 /// `IOV_MAX`.
 const VECTORS_MAX: u64 = 1024;
 
-/// The address and the length of a buffer.
-pub(super) type Vector = (u64, u64);
+/// `struct signalfd_siginfo` of `include/uapi/linux/signalfd.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct SignalFdRecord {
+    number: i32,
+    errno: i32,
+    code: i32,
+    sender: i32,
+    user: u32,
+    descriptor: i32,
+    timer: u32,
+    band: u32,
+    overruns: u32,
+    trap: u32,
+    status: i32,
+    rest: [u8; 84],
+}
+const _: () = assert!(size_of::<SignalFdRecord>() == size_of::<libc::signalfd_siginfo>());
 
-pub(super) fn total_len(vectors: &[Vector]) -> usize {
-    vectors.iter().fold(0_u64, |sum, (_, len)| sum.saturating_add(*len)).min(TRANSFER_BYTES_MAX) as usize
+pub(super) fn total_len(vectors: &[Span]) -> usize {
+    vectors.iter().fold(0_u64, |sum, vector| sum.saturating_add(vector.len)).min(TRANSFER_BYTES_MAX) as usize
 }
 
 impl Call<'_> {
     /// Reads an array of `struct iovec`.
-    pub(super) fn vectors(&self, address: u64, count: u64) -> nix::Result<Vec<Vector>> {
-        if count > VECTORS_MAX {
+    pub(super) fn vectors(&self, array: Array<Span>) -> nix::Result<Vec<Span>> {
+        if array.count > VECTORS_MAX {
             return Err(Errno::EINVAL);
         }
-        let bytes = self.tracee.read(address, 16 * count as usize)?;
-        let words = bytes.as_chunks::<8>().0.as_chunks().0;
-        Ok(words.iter().map(|[base, len]| (u64::from_le_bytes(*base), u64::from_le_bytes(*len))).collect())
+        self.tracee.load_all(array.first, array.count as usize)
     }
 
-    pub(super) fn gather(&self, vectors: &[Vector]) -> nix::Result<Vec<u8>> {
+    pub(super) fn gather(&self, vectors: &[Span]) -> nix::Result<Vec<u8>> {
         let (mut bytes, total) = (Vec::new(), total_len(vectors));
-        for (address, len) in vectors {
+        for Span { address, len } in vectors {
             bytes.append(&mut self.tracee.read(*address, (*len as usize).min(total - bytes.len()))?);
         }
         Ok(bytes)
     }
 
     /// Spreads bytes over the buffers, and returns their number.
-    pub(super) fn scatter(&self, vectors: &[Vector], bytes: &[u8]) -> Reply {
+    pub(super) fn scatter(&self, vectors: &[Span], bytes: &[u8]) -> Reply {
         let mut rest = bytes;
-        for (address, len) in vectors {
+        for Span { address, len } in vectors {
             let part = rest.split_off(..rest.len().min(*len as usize)).unwrap_or_default();
             if !part.is_empty() {
                 self.tracee.write(*address, part)?;
@@ -53,7 +70,7 @@ impl Call<'_> {
         Ok(bytes.len() as u64)
     }
 
-    pub(super) async fn read(&self, descriptor: u64, vectors: &[Vector], offset: Option<u64>) -> Reply {
+    pub(super) async fn read(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>) -> Reply {
         let (description, len) = (self.description(descriptor)?, total_len(vectors));
         let patience = Patience::of(!description.has(libc::O_NONBLOCK));
         let bytes = match &description.object {
@@ -68,14 +85,16 @@ impl Call<'_> {
             }
             _ if offset.is_some() => return Err(Errno::ESPIPE.into()),
             Object::Reader(pipe) => self.blocking(patience, || pipe.read(len, false)).await?,
-            Object::Socket(_) => return self.receive_from(descriptor, vectors, 0, (0, 0)).await,
+            Object::Socket(_) => {
+                return self.receive_from(descriptor, vectors, Flags::NONE, Slot::NULL).await;
+            }
             Object::Event { counter, is_semaphore } if len >= 8 => {
                 self.blocking(patience, || take(counter, *is_semaphore)).await?
             }
             Object::Timer(timer) if len >= 8 => {
                 self.blocking(patience, || take(&timer.expirations, false)).await?
             }
-            Object::Signals(set) if len >= size_of::<libc::signalfd_siginfo>() => signal_record(
+            Object::Signals(set) if len >= size_of::<SignalFdRecord>() => signal_record(
                 self.blocking(patience, || self.thread.take_signal(set.get()).ok_or(Errno::EAGAIN)).await?,
             ),
             _ => return Err(Errno::EINVAL.into()),
@@ -105,7 +124,7 @@ impl Call<'_> {
         })
     }
 
-    pub(super) async fn write(&self, descriptor: u64, vectors: &[Vector], offset: Option<u64>) -> Reply {
+    pub(super) async fn write(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>) -> Reply {
         let description = self.description(descriptor)?;
         match &description.object {
             _ if description.flags.get() & libc::O_ACCMODE == libc::O_RDONLY => Err(Errno::EBADF.into()),
@@ -116,7 +135,7 @@ impl Call<'_> {
                     (self.gather(vectors)?, Patience::of(!description.has(libc::O_NONBLOCK)));
                 self.write_stream(&bytes, patience, true, &|rest| pipe.write(rest)).await
             }
-            Object::Socket(_) => self.send_to(descriptor, vectors, 0, (0, 0)).await,
+            Object::Socket(_) => self.send_to(descriptor, vectors, Flags::NONE, Span::NULL).await,
             Object::Event { counter, .. } => {
                 counter.add(u64::from_le_bytes(*self.gather(vectors)?.first_chunk().ok_or(Errno::EINVAL)?));
                 self.kernel.changes.announce();
@@ -187,9 +206,6 @@ fn take(counter: &Counter, only_one: bool) -> nix::Result<Vec<u8>> {
     if taken == 0 { Err(Errno::EAGAIN) } else { Ok(taken.to_le_bytes().to_vec()) }
 }
 
-/// A `struct signalfd_siginfo`.
 fn signal_record(Signal { number, code, sender, status }: Signal) -> Vec<u8> {
-    let mut record = [number, 0, code, sender, 0, 0, 0, 0, 0, 0, status].map(i32::to_le_bytes).concat();
-    record.resize(size_of::<libc::signalfd_siginfo>(), 0);
-    record
+    bytes_of(&SignalFdRecord { number, code, sender, status, ..SignalFdRecord::zeroed() }).to_vec()
 }

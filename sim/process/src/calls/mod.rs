@@ -1,15 +1,20 @@
 //! System calls: what all their families share. `table.rs` lists them.
 
-mod announcement;
+mod arguments;
 mod descriptors;
+mod disk;
 mod file_io;
+mod filter;
 mod futex;
 mod io;
 mod machine;
+#[cfg(test)]
+mod manual;
 mod memory;
 mod paths;
 mod poll;
 mod processes;
+mod row;
 mod signals;
 mod sockets;
 mod strace;
@@ -22,15 +27,21 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::task::Poll;
 
+use bytemuck::Pod;
 use nix::errno::Errno;
 use nix::libc;
 use syscalls::Sysno;
 
+use self::arguments::Fd;
+pub(crate) use self::filter::FILTER;
 pub(crate) use self::futex::FutexQueue;
+use self::row::Mark;
+use crate::abi::Ptr;
 use crate::descriptor::{Description, Object};
 use crate::kernel::Kernel;
 use crate::observer::Observation;
 use crate::pipe::unless_blocked;
+use crate::signal::SignalSet;
 use crate::thread::{CALL_NANOS, Thread, WAKE_NANOS};
 use crate::trace::Tracee;
 
@@ -67,15 +78,13 @@ impl Patience {
     }
 }
 
-const CWD: u64 = libc::AT_FDCWD as u64;
-
 /// A call in progress.
 struct Call<'a> {
     kernel: &'a Rc<Kernel>,
     thread: &'a Rc<Thread>,
     tracee: &'a Tracee,
     /// The signal mask that holds during this call alone, and its address.
-    mask: Cell<Option<(u64, u64)>>,
+    mask: Cell<Option<(SignalSet, Ptr<SignalSet>)>>,
     /// The strings that it has read, by their addresses. A trace needs them after `execve` has replaced the memory.
     texts: RefCell<Vec<(u64, String)>>,
     /// See [`Thread::empty_polls`]. Only another such poll passes the count on.
@@ -93,13 +102,17 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
         empty_polls: thread.empty_polls.take(),
     };
     let known = Sysno::new(number as usize);
-    known.into_iter().for_each(|known| call.announce(known, arguments));
-    if !known.is_some_and(is_idle) {
+    let marks = known.and_then(table::row).map_or(&[][..], |row| row.marks);
+    if let Some(known) = known {
+        table::announce(&call, known, &arguments);
+    }
+    let is_idle = marks.contains(&Mark::Idle);
+    if !is_idle {
         thread.naps.set(0);
     }
     kernel.delay(CALL_NANOS).await;
     let reply = match known {
-        Some(known) => kernel.brake.watch(!is_idle(known), table::dispatch(&call, known, arguments)).await,
+        Some(known) => kernel.brake.watch(!is_idle, table::dispatch(&call, known, &arguments)).await,
         None => Err(Exception::Unsupported(None)),
     };
     let (result, repeats) = match reply {
@@ -120,9 +133,7 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
         (kernel.observer)(Observation::DiskError);
     }
     let register = result.map(|result| result.unwrap_or_else(|errno| -(errno as i64) as u64));
-    // The digest leaves out addresses and the sizes of listings. An unrelated file beside a script changes both.
-    let digested =
-        register.filter(|_| !matches!(known, Some(Sysno::mmap | Sysno::shmat | Sysno::getdents64)));
+    let digested = register.filter(|_| !marks.contains(&Mark::Undigested));
     kernel.node.note(&[thread.id as u64, number, digested.unwrap_or(0)], || {
         call.describe(number, arguments, result)
     });
@@ -137,8 +148,8 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
 }
 
 impl Call<'_> {
-    fn description(&self, descriptor: u64) -> Result<Rc<Description>, Exception> {
-        Ok(Rc::clone(&self.thread.process.state.borrow_mut().descriptors.get(descriptor as i32)?.description))
+    fn description(&self, descriptor: Fd) -> Result<Rc<Description>, Exception> {
+        Ok(Rc::clone(&self.thread.process.state.borrow_mut().descriptors.get(descriptor.0)?.description))
     }
 
     /// Gives an object the lowest free descriptor. `flags` are those of `open`.
@@ -148,19 +159,20 @@ impl Call<'_> {
     }
 
     /// Writes a result, unless the guest passed a null pointer for it.
-    fn put(&self, address: u64, bytes: &[u8]) -> Reply {
-        if address != 0 {
-            self.tracee.write(address, bytes)?;
+    fn put<T: Pod>(&self, pointer: Ptr<T>, value: T) -> Reply {
+        self.put_all(pointer, &[value])
+    }
+
+    fn put_all<T: Pod>(&self, first: Ptr<T>, values: &[T]) -> Reply {
+        if !first.is_null() {
+            self.tracee.write(first.address, bytemuck::cast_slice(values))?;
         }
         Ok(0)
     }
 
-    fn put_words(&self, address: u64, words: &[u64]) -> Reply {
-        self.put(address, &Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes())))
-    }
-
-    fn put_zeros(&self, address: u64, len: usize) -> Reply {
-        self.put(address, &vec![0; len])
+    /// Like [`Call::put`], for a struct whose fields are all zero.
+    fn put_zeros<T>(&self, pointer: Ptr<T>) -> Reply {
+        self.put_all(Ptr::new(pointer.address), &vec![0_u8; size_of::<T>()])
     }
 
     /// Waits until `ready` gives a value, or `None` at the deadline. It is tested after each change on the machine.
@@ -225,12 +237,6 @@ impl Call<'_> {
         };
         Ok(done?.ok_or(Errno::EAGAIN)??)
     }
-}
-
-/// Whether runtimes make this call when they have no work.
-fn is_idle(number: Sysno) -> bool {
-    use Sysno::{clock_nanosleep, epoll_pwait, epoll_pwait2, epoll_wait, futex, nanosleep};
-    matches!(number, nanosleep | clock_nanosleep | futex | epoll_wait | epoll_pwait | epoll_pwait2)
 }
 
 /// For calls that signal(7) says are never restarted.

@@ -2,21 +2,63 @@
 
 use std::os::unix::ffi::OsStrExt;
 
+use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
-use super::{CWD, Call, Exception, Reply};
+use super::arguments::{Fd, Flags, Mode, PathAt};
+use super::{Call, Exception, Reply};
+use crate::abi::{Ptr, Span, TimeStruct as _, Timespec};
 use crate::descriptor::Object;
 use crate::files::{Content, Metadata, OpenFile, Place, Volume, normalize};
 
-const SECOND: u64 = 1_000_000_000;
+const BLOCK_BYTES: u64 = 4096;
 
-/// A descriptor of a folder, and the address of a path that is relative to it.
-type PathArgument = (u64, u64);
+/// `struct stat` of `arch/x86/include/uapi/asm/stat.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct Stat {
+    device: u64,
+    inode: u64,
+    links: u64,
+    mode: u32,
+    user: u32,
+    group: u32,
+    padding: u32,
+    represented_device: u64,
+    size: u64,
+    block_bytes: u64,
+    /// In units of 512 bytes.
+    blocks: u64,
+    accessed: Timespec,
+    modified: Timespec,
+    changed: Timespec,
+    unused: [u64; 3],
+}
+const _: () = assert!(size_of::<Stat>() == size_of::<libc::stat>());
+
+/// `struct statfs` of `include/uapi/asm-generic/statfs.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct StatFs {
+    magic: u64,
+    block_bytes: u64,
+    blocks: u64,
+    free_blocks: u64,
+    available_blocks: u64,
+    inodes: u64,
+    free_inodes: u64,
+    id: [i32; 2],
+    name_bytes_max: u64,
+    fragment_bytes: u64,
+    flags: u64,
+    unused: [u64; 4],
+}
+const _: () = assert!(size_of::<StatFs>() == size_of::<libc::statfs>());
 
 impl Call<'_> {
     /// Reads a string with its final zero. It must be UTF-8.
-    fn text(&self, address: u64) -> nix::Result<String> {
+    fn text(&self, Ptr { address, .. }: Ptr<u8>) -> nix::Result<String> {
         let mut bytes = self.tracee.read_some(address, libc::PATH_MAX as usize);
         let end = bytes.iter().position(|byte| *byte == 0);
         bytes.truncate(end.ok_or(if bytes.len() == libc::PATH_MAX as usize {
@@ -30,8 +72,8 @@ impl Call<'_> {
     }
 
     /// The path of the folder behind a descriptor.
-    pub(super) fn directory(&self, descriptor: u64) -> Result<String, Exception> {
-        if descriptor as i32 == libc::AT_FDCWD {
+    pub(super) fn directory(&self, descriptor: Fd) -> Result<String, Exception> {
+        if descriptor == Fd::CWD {
             return Ok(self.thread.process.state.borrow().directory.clone());
         }
         match &self.description(descriptor)?.object {
@@ -40,7 +82,7 @@ impl Call<'_> {
         }
     }
 
-    pub(super) fn absolute(&self, directory: u64, path: String) -> Result<String, Exception> {
+    pub(super) fn absolute(&self, directory: Fd, path: String) -> Result<String, Exception> {
         let path = match path.chars().next() {
             None => return Err(Errno::ENOENT.into()),
             Some('/') => path,
@@ -52,16 +94,16 @@ impl Call<'_> {
         Ok(path)
     }
 
-    pub(super) fn path(&self, directory: u64, address: u64) -> Result<String, Exception> {
-        self.absolute(directory, self.text(address)?)
+    pub(super) fn path(&self, path: PathAt) -> Result<String, Exception> {
+        self.absolute(path.folder, self.text(path.text)?)
     }
 
-    pub(super) async fn open(&self, directory: u64, address: u64, flags: u64) -> Reply {
-        let (path, flags) = (self.path(directory, address)?, flags as i32);
+    pub(super) async fn open(&self, path: PathAt, Flags(flags): Flags) -> Reply {
+        let path = self.path(path)?;
         if let Some(standard) =
             ["/dev/stdin", "/dev/stdout", "/dev/stderr"].iter().position(|name| *name == path)
         {
-            return self.duplicate(standard as u64, 0, flags & libc::O_CLOEXEC != 0);
+            return self.duplicate(Fd(standard as i32), 0, flags & libc::O_CLOEXEC != 0);
         }
         if flags & libc::O_TMPFILE == libc::O_TMPFILE {
             return Err(Errno::EOPNOTSUPP.into());
@@ -69,48 +111,68 @@ impl Call<'_> {
         self.install(Object::File(self.kernel.files.open(path, flags, self.thread).await?), flags)
     }
 
-    pub(super) async fn stat(&self, directory: u64, path: u64, address: u64, flags: u64) -> Reply {
-        let (path, flags) = (self.text(path)?, flags as i32);
-        if path.is_empty() && flags & libc::AT_EMPTY_PATH != 0 {
-            return self.fstat(directory, address).await;
+    pub(super) async fn stat(&self, path: PathAt, status: Ptr<Stat>, flags: Flags) -> Reply {
+        let text = self.text(path.text)?;
+        if text.is_empty() && flags.has(libc::AT_EMPTY_PATH) {
+            return self.fstat(path.folder, status).await;
         }
-        let (path, follows_link) = (self.absolute(directory, path)?, flags & libc::AT_SYMLINK_NOFOLLOW == 0);
-        self.put_stat(address, self.kernel.files.metadata(&path, follows_link, self.thread).await?)
+        let path = self.absolute(path.folder, text)?;
+        let follows_link = !flags.has(libc::AT_SYMLINK_NOFOLLOW);
+        self.put_stat(status, self.kernel.files.metadata(&path, follows_link, self.thread).await?)
     }
 
-    pub(super) async fn fstat(&self, descriptor: u64, address: u64) -> Reply {
+    pub(super) async fn fstat(&self, descriptor: Fd, status: Ptr<Stat>) -> Reply {
         let metadata = match &self.description(descriptor)?.object {
             Object::File(file) => self.kernel.files.metadata_of(file, self.thread).await?,
             Object::Reader(_) | Object::Writer(_) => {
-                Metadata::made_up(libc::S_IFIFO | 0o600, &descriptor.to_string())
+                Metadata::made_up(libc::S_IFIFO | 0o600, &descriptor.0.to_string())
             }
-            Object::Socket(_) => Metadata::made_up(libc::S_IFSOCK | 0o777, &descriptor.to_string()),
+            Object::Socket(_) => Metadata::made_up(libc::S_IFSOCK | 0o777, &descriptor.0.to_string()),
             _ => Metadata::made_up(0o600, ""),
         };
-        self.put_stat(address, metadata)
+        self.put_stat(status, metadata)
     }
 
-    fn put_stat(
-        &self,
-        address: u64,
-        Metadata { device, inode, mode, owner, size, modified }: Metadata,
-    ) -> Reply {
-        let head =
-            [device, inode, 1, u64::from(mode) | owner << 32, owner, 0, size, 4096, size.div_ceil(512)];
-        let times = [modified / SECOND, modified % SECOND].repeat(3);
-        self.put_words(address, &[&head[..], &times, &[0; 3]].concat())
+    fn put_stat(&self, status: Ptr<Stat>, metadata: Metadata) -> Reply {
+        let Metadata { device, inode, mode, owner, size, modified } = metadata;
+        let modified = Timespec::from_nanos(modified);
+        let stat = Stat {
+            device,
+            inode,
+            links: 1,
+            mode,
+            user: owner as u32,
+            group: owner as u32,
+            size,
+            block_bytes: BLOCK_BYTES,
+            blocks: size.div_ceil(512),
+            accessed: modified,
+            modified,
+            changed: modified,
+            ..Stat::zeroed()
+        };
+        self.put(status, stat)
     }
 
     /// Every path claims to lie on a half-full ext4 of 64 GiB.
-    pub(super) fn statfs(&self, address: u64) -> Reply {
-        self.put_words(
-            address,
-            &[0xef53, 4096, 1 << 24, 1 << 23, 1 << 23, 1 << 20, 1 << 19, 0, 255, 4096, 0, 0, 0, 0, 0],
-        )
+    pub(super) fn statfs(&self, status: Ptr<StatFs>) -> Reply {
+        let ext4 = StatFs {
+            magic: libc::EXT4_SUPER_MAGIC as u64,
+            block_bytes: BLOCK_BYTES,
+            blocks: 1 << 24,
+            free_blocks: 1 << 23,
+            available_blocks: 1 << 23,
+            inodes: 1 << 20,
+            free_inodes: 1 << 19,
+            name_bytes_max: 255,
+            fragment_bytes: BLOCK_BYTES,
+            ..StatFs::zeroed()
+        };
+        self.put(status, ext4)
     }
 
-    pub(super) async fn access(&self, directory: u64, address: u64, wanted: u64) -> Reply {
-        let (path, wanted) = (self.path(directory, address)?, wanted as u32 & 7);
+    pub(super) async fn access(&self, path: PathAt, wanted: Mode) -> Reply {
+        let (path, wanted) = (self.path(path)?, wanted.0 & 7);
         let metadata = self.kernel.files.metadata(&path, true, self.thread).await?;
         match self.kernel.files.place(&path) {
             Place::Host(_) if wanted & libc::W_OK as u32 != 0 => Err(Errno::EROFS.into()),
@@ -119,14 +181,14 @@ impl Call<'_> {
         }
     }
 
-    pub(super) async fn read_link(&self, directory: u64, path: u64, address: u64, len: u64) -> Reply {
-        let target = self.kernel.files.read_link(&self.path(directory, path)?, self.thread).await?;
+    pub(super) async fn read_link(&self, path: PathAt, buffer: Span) -> Reply {
+        let target = self.kernel.files.read_link(&self.path(path)?, self.thread).await?;
         let target = target.as_os_str().as_bytes();
-        self.scatter(&[(address, len)], &target[..target.len().min(len as usize)])
+        self.scatter(&[buffer], &target[..target.len().min(buffer.len as usize)])
     }
 
-    pub(super) async fn make_directory(&self, directory: u64, address: u64) -> Reply {
-        let (path, files) = (self.path(directory, address)?, &self.kernel.files);
+    pub(super) async fn make_directory(&self, path: PathAt) -> Reply {
+        let (path, files) = (self.path(path)?, &self.kernel.files);
         // `mkdir -p` passes through folders of the host, and expects this error there.
         if files.metadata(&path, false, self.thread).await.is_ok() {
             return Err(Errno::EEXIST.into());
@@ -135,10 +197,10 @@ impl Call<'_> {
         Ok(volume.make_directory(&within).await.map(|()| 0)?)
     }
 
-    pub(super) async fn remove(&self, directory: u64, address: u64, flags: u64) -> Reply {
-        let path = self.path(directory, address)?;
+    pub(super) async fn remove(&self, path: PathAt, flags: Flags) -> Reply {
+        let path = self.path(path)?;
         let (volume, within) = self.kernel.files.writable(&path)?;
-        Ok(volume.remove(&within, flags as i32 & libc::AT_REMOVEDIR != 0).await.map(|()| 0)?)
+        Ok(volume.remove(&within, flags.has(libc::AT_REMOVEDIR)).await.map(|()| 0)?)
     }
 
     /// The one volume of two paths, and both within it.
@@ -148,44 +210,44 @@ impl Call<'_> {
         if std::ptr::eq(volume, other) { Ok((volume, [from, to])) } else { Err(Errno::EXDEV) }
     }
 
-    pub(super) async fn rename(&self, from: PathArgument, to: PathArgument, flags: u64) -> Reply {
-        if flags as u32 & !libc::RENAME_NOREPLACE != 0 {
+    pub(super) async fn rename(&self, from: PathAt, to: PathAt, flags: Flags) -> Reply {
+        if flags.has(!libc::RENAME_NOREPLACE as i32) {
             return Err(Exception::Unsupported(Some("exchange of names")));
         }
-        let paths = [self.path(from.0, from.1)?, self.path(to.0, to.1)?];
+        let paths = [self.path(from)?, self.path(to)?];
         let (volume, [from, to]) = self.on_one_volume(&paths)?;
-        Ok(volume.rename(&from, &to, flags as u32 == 0).await.map(|()| 0)?)
+        Ok(volume.rename(&from, &to, flags == Flags::NONE).await.map(|()| 0)?)
     }
 
-    pub(super) async fn link(&self, from: PathArgument, to: PathArgument) -> Reply {
-        let paths = [self.path(from.0, from.1)?, self.path(to.0, to.1)?];
+    pub(super) async fn link(&self, from: PathAt, to: PathAt) -> Reply {
+        let paths = [self.path(from)?, self.path(to)?];
         let (volume, [from, to]) = self.on_one_volume(&paths)?;
         Ok(volume.link(&from, &to).await.map(|()| 0)?)
     }
 
-    pub(super) async fn truncate(&self, address: u64, len: u64) -> Reply {
-        let file = self.kernel.files.open(self.path(CWD, address)?, libc::O_WRONLY, self.thread).await?;
+    pub(super) async fn truncate(&self, path: PathAt, len: u64) -> Reply {
+        let file = self.kernel.files.open(self.path(path)?, libc::O_WRONLY, self.thread).await?;
         let Content::Volume(file) = file.content else { return Err(Errno::EINVAL.into()) };
         Ok(file.resize(len).await.map(|()| 0)?)
     }
 
-    /// A volume keeps no modes, owners or chosen times, so setting one only checks the path.
-    pub(super) async fn set_attribute(&self, directory: u64, address: u64) -> Reply {
+    /// Fails unless the file exists and lies on a volume.
+    pub(super) async fn check_writable(&self, path: PathAt) -> Reply {
         // `futimens` passes a descriptor without a path.
-        if address == 0 {
-            return self.description(directory).map(|_| 0);
+        if path.text.is_null() {
+            return self.description(path.folder).map(|_| 0);
         }
-        let path = self.path(directory, address)?;
+        let path = self.path(path)?;
         self.kernel.files.metadata(&path, true, self.thread).await?;
         Ok(self.kernel.files.writable(&path).map(|_| 0)?)
     }
 
-    pub(super) fn current_directory(&self, address: u64, len: u64) -> Reply {
-        let path = self.directory(CWD)? + "\0";
-        if path.len() as u64 > len {
+    pub(super) fn current_directory(&self, buffer: Span) -> Reply {
+        let path = self.directory(Fd::CWD)? + "\0";
+        if path.len() as u64 > buffer.len {
             Err(Errno::ERANGE.into())
         } else {
-            self.scatter(&[(address, len)], path.as_bytes())
+            self.scatter(&[buffer], path.as_bytes())
         }
     }
 

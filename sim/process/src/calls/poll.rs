@@ -1,16 +1,29 @@
 //! `epoll`, `poll` and `select`.
 
+use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
+use super::arguments::{Array, Fd, Flags};
 use super::{Call, Exception, Reply, never_restart};
+use crate::abi::Ptr;
 use crate::descriptor::{DESCRIPTORS_MAX, Object};
-use crate::epoll::Epoll;
+use crate::epoll::{Epoll, EpollEvent};
 
 /// After this many empty polls in a row, a thread counts as busy waiting.
 const BUSY_POLLS: u32 = 32;
 /// The nanoseconds for which each further one may wait.
 const BUSY_WAIT_NANOS: u64 = 1_000_000;
+
+/// `struct pollfd` of `include/uapi/asm-generic/poll.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct PollFd {
+    descriptor: i32,
+    wanted: i16,
+    ready: i16,
+}
+const _: () = assert!(size_of::<PollFd>() == size_of::<libc::pollfd>());
 
 impl Call<'_> {
     /// A busy loop would take a million calls for each simulated second. So its polls wait a little, as if the thread
@@ -31,84 +44,85 @@ impl Call<'_> {
         Ok(events)
     }
 
-    pub(super) fn epoll_create(&self, flags: u64) -> Reply {
-        self.install(Object::Epoll(Epoll::default()), flags as i32 | libc::O_RDWR)
+    pub(super) fn epoll_create(&self, flags: Flags) -> Reply {
+        self.install(Object::Epoll(Epoll::default()), flags.0 | libc::O_RDWR)
     }
 
-    pub(super) fn epoll_ctl(&self, epoll: u64, operation: u64, descriptor: u64, address: u64) -> Reply {
+    pub(super) fn epoll_ctl(
+        &self,
+        epoll: Fd,
+        operation: i32,
+        descriptor: Fd,
+        event: Ptr<EpollEvent>,
+    ) -> Reply {
         let (description, target) = (self.description(epoll)?, self.description(descriptor)?);
         let Object::Epoll(epoll) = &description.object else { return Err(Errno::EINVAL.into()) };
-        // `struct epoll_event` is packed on x86-64.
-        let (events, [data]) = match operation as i32 {
-            libc::EPOLL_CTL_DEL => (0, [0]),
-            _ => (self.tracee.read_int(address)?, self.tracee.read_words(address + 4)?),
-        };
-        epoll.control(operation as i32, descriptor as i32, &target, events as u32, data)?;
+        let event =
+            if operation == libc::EPOLL_CTL_DEL { EpollEvent::zeroed() } else { self.tracee.load(event)? };
+        epoll.control(operation, descriptor.0, &target, event)?;
         self.kernel.changes.announce();
         Ok(0)
     }
 
     pub(super) async fn epoll_wait(
         &self,
-        epoll: u64,
-        address: u64,
-        most: u64,
+        epoll: Fd,
+        room: Array<EpollEvent>,
         deadline: Option<u64>,
     ) -> Reply {
         let description = self.description(epoll)?;
-        let (Object::Epoll(epoll), Ok(most @ 1..)) = (&description.object, usize::try_from(most as i32))
+        let (Object::Epoll(epoll), Ok(most @ 1..)) =
+            (&description.object, usize::try_from(room.count as i32))
         else {
             return Err(Errno::EINVAL.into());
         };
         let ready = || Some(epoll.take_events(self.thread, most)).filter(|events| !events.is_empty());
         let events = self.wait_for_events(deadline, ready).await?.unwrap_or_default();
-        let bytes = events
-            .iter()
-            .flat_map(|(events, data)| events.to_le_bytes().into_iter().chain(data.to_le_bytes()));
-        self.scatter(&[(address, u64::MAX)], &Vec::from_iter(bytes)).map(|_| events.len() as u64)
+        if !events.is_empty() {
+            self.tracee.write(room.first.address, bytemuck::cast_slice(&events))?;
+        }
+        Ok(events.len() as u64)
     }
 
     fn readiness(&self, descriptor: i32) -> i16 {
-        self.description(descriptor as u64)
+        self.description(Fd(descriptor))
             .map_or(libc::POLLNVAL, |description| description.readiness(self.thread))
     }
 
-    pub(super) async fn poll(&self, address: u64, count: u64, deadline: Option<u64>) -> Reply {
-        if count > DESCRIPTORS_MAX as u64 {
+    pub(super) async fn poll(&self, list: Array<PollFd>, deadline: Option<u64>) -> Reply {
+        if list.count > DESCRIPTORS_MAX as u64 {
             return Err(Errno::EINVAL.into());
         }
-        // A `struct pollfd` has the descriptor, the wanted events and the events that hold.
-        let mut bytes = self.tracee.read(address, 8 * count as usize)?;
+        let mut entries = self.tracee.load_all(list.first, list.count as usize)?;
         let test = || {
             let mut ready = 0;
-            for [a, b, c, d, low, high, result @ ..] in bytes.as_chunks_mut::<8>().0 {
-                let (descriptor, wanted) =
-                    (i32::from_le_bytes([*a, *b, *c, *d]), i16::from_le_bytes([*low, *high]));
-                let always = libc::POLLERR | libc::POLLHUP | libc::POLLNVAL;
-                let events = if descriptor < 0 { 0 } else { self.readiness(descriptor) & (wanted | always) };
-                (*result, ready) = (events.to_le_bytes(), ready + u64::from(events != 0));
+            for entry in &mut entries {
+                let wanted = entry.wanted | libc::POLLERR | libc::POLLHUP | libc::POLLNVAL;
+                entry.ready =
+                    if entry.descriptor < 0 { 0 } else { self.readiness(entry.descriptor) & wanted };
+                ready += u64::from(entry.ready != 0);
             }
             (ready > 0).then_some(ready)
         };
         let ready = self.wait_for_events(deadline, test).await?;
-        self.put(address, &bytes).map(|_| ready.unwrap_or(0))
+        self.put_all(list.first, &entries).map(|_| ready.unwrap_or(0))
     }
 
     /// `sets` holds the addresses of the sets for reading, writing and exceptions.
-    pub(super) async fn select(&self, count: u64, sets: [u64; 3], deadline: Option<u64>) -> Reply {
+    pub(super) async fn select(&self, count: i32, sets: [Ptr<u8>; 3], deadline: Option<u64>) -> Reply {
         const EVENTS: [i16; 3] =
             [libc::POLLIN | libc::POLLHUP | libc::POLLERR, libc::POLLOUT | libc::POLLERR, libc::POLLPRI];
-        let count = usize::try_from((count as i32).min(DESCRIPTORS_MAX)).map_err(|_| Errno::EINVAL)?;
+        let count = usize::try_from(count.min(DESCRIPTORS_MAX)).map_err(|_| Errno::EINVAL)?;
         let (len, mut wanted) = (count.div_ceil(64) * 8, Vec::new());
-        for (set, address) in sets.into_iter().enumerate().filter(|(_, address)| *address != 0) {
-            let bits = self.tracee.read(address, len)?;
+        for (set, address) in sets.into_iter().enumerate().filter(|(_, address)| !address.is_null()) {
+            let bits = self.tracee.load_all(address, len)?;
             wanted.extend(
                 (0..count)
                     .filter(|number| bits[number / 8] >> (number % 8) & 1 != 0)
                     .map(|number| (set, number)),
             );
         }
-        wanted.iter().try_for_each(|(_, number)| self.description(*number as u64).map(drop))?;
+        wanted.iter().try_for_each(|(_, number)| self.description(Fd(*number as i32)).map(drop))?;
         let test = || {
             let ready =
                 wanted.iter().filter(|(set, number)| self.readiness(*number as i32) & EVENTS[*set] != 0);
@@ -117,7 +131,9 @@ impl Call<'_> {
         let ready = self.wait_for_events(deadline, test).await?.unwrap_or_default();
         let mut results = [(); 3].map(|()| vec![0; len]);
         ready.iter().for_each(|(set, number)| results[*set][number / 8] |= 1 << (number % 8));
-        sets.into_iter().zip(results).try_for_each(|(address, bits)| self.put(address, &bits).map(drop))?;
+        sets.into_iter()
+            .zip(results)
+            .try_for_each(|(address, bits)| self.put_all(address, &bits).map(drop))?;
         Ok(ready.len() as u64)
     }
 }

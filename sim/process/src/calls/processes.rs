@@ -3,11 +3,14 @@
 use std::future::pending;
 use std::rc::Rc;
 
+use bytemuck::Zeroable as _;
 use nix::errno::Errno;
 use nix::libc;
 
+use super::arguments::{Flags, PathAt, Pid, Selector};
 use super::futex::FutexKey;
-use super::{CWD, Call, Exception, Patience, Reply};
+use super::{Call, Exception, Patience, Reply};
+use crate::abi::{Ptr, SignalRecord};
 use crate::files::Place;
 use crate::limits::{Excess, THREADS_MAX};
 use crate::process::{Exit, Process};
@@ -15,15 +18,21 @@ use crate::signal::Signal;
 use crate::thread::Thread;
 
 impl Call<'_> {
-    pub(super) async fn clone_thread(&self, arguments: [u64; 6]) -> Reply {
-        let [flags, _, parent_word, child_word, ..] = arguments;
-        let (kernel, has) = (self.kernel, |flag: i32| flags & flag as u64 != 0);
+    pub(super) async fn clone_thread(
+        &self,
+        flags: Flags,
+        stack: Ptr<u8>,
+        parent_word: Ptr<i32>,
+        child_word: Ptr<i32>,
+        tls: Ptr<u8>,
+    ) -> Reply {
+        let kernel = self.kernel;
         // An untraced thread would escape, and only the threads of one process share descriptors here.
         let is_isolating =
-            has(libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWNS | libc::CLONE_NEWNET);
+            flags.has(libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWNS | libc::CLONE_NEWNET);
         if is_isolating
-            || has(libc::CLONE_UNTRACED | libc::CLONE_PIDFD)
-            || has(libc::CLONE_FILES) != has(libc::CLONE_THREAD)
+            || flags.has(libc::CLONE_UNTRACED | libc::CLONE_PIDFD)
+            || flags.has(libc::CLONE_FILES) != flags.has(libc::CLONE_THREAD)
         {
             return Err(Exception::Unsupported(Some("namespaces or unusual sharing")));
         }
@@ -31,22 +40,24 @@ impl Call<'_> {
             kernel.halt(Excess::Threads(THREADS_MAX as u64));
             return Err(Errno::EAGAIN.into());
         }
+        let arguments =
+            [flags.register(), stack.address, parent_word.address, child_word.address, tls.address, 0];
         let (tracee, id, parent) =
             (self.tracee.clone_thread(arguments)?, kernel.next_id(), &self.thread.process);
-        let process = match has(libc::CLONE_THREAD) {
+        let process = match flags.has(libc::CLONE_THREAD) {
             true => Rc::clone(parent),
             false => Rc::new(Process::new(id, parent.id, parent.state.borrow().clone())),
         };
         let child = Thread::start(kernel, id, process, tracee);
-        child.clear_at_exit.set(if has(libc::CLONE_CHILD_CLEARTID) { child_word } else { 0 });
+        child.clear_at_exit.set(if flags.has(libc::CLONE_CHILD_CLEARTID) { child_word.address } else { 0 });
         // The real kernel has written the real id into these words.
-        if has(libc::CLONE_PARENT_SETTID) {
-            self.tracee.write(parent_word, &id.to_le_bytes())?;
+        if flags.has(libc::CLONE_PARENT_SETTID) {
+            self.tracee.store(parent_word, id)?;
         }
-        if has(libc::CLONE_CHILD_SETTID) {
-            child.tracee.write(child_word, &id.to_le_bytes())?;
+        if flags.has(libc::CLONE_CHILD_SETTID) {
+            child.tracee.store(child_word, id)?;
         }
-        if has(libc::CLONE_VFORK) {
+        if flags.has(libc::CLONE_VFORK) {
             let child = &child.process;
             kernel
                 .changes
@@ -56,8 +67,17 @@ impl Call<'_> {
         Ok(id as u64)
     }
 
-    pub(super) async fn exec(&self, path: u64, arguments: u64, environment: u64) -> Reply {
-        let (kernel, process, mut path) = (self.kernel, &self.thread.process, self.path(CWD, path)?);
+    pub(super) async fn fork(&self, flags: Flags) -> Reply {
+        self.clone_thread(Flags(flags.0 | libc::SIGCHLD), Ptr::NULL, Ptr::NULL, Ptr::NULL, Ptr::NULL).await
+    }
+
+    pub(super) async fn exec(
+        &self,
+        path: PathAt,
+        arguments: Ptr<Ptr<u8>>,
+        environment: Ptr<Ptr<u8>>,
+    ) -> Reply {
+        let (kernel, process, mut path) = (self.kernel, &self.thread.process, self.path(path)?);
         kernel.files.metadata(&path, true, self.thread).await?;
         match kernel.files.place(&path) {
             Place::Host(_) => {}
@@ -75,7 +95,7 @@ impl Call<'_> {
             other.tracee.exit();
             kernel.forget(other);
         }
-        self.tracee.exec(&path, arguments, environment, kernel.random_bytes())?;
+        self.tracee.exec(&path, arguments.address, environment.address, kernel.random_bytes())?;
         kernel.observe_image(self.tracee);
         self.close_all(|_, descriptor| descriptor.closes_on_exec);
         let mut state = process.state.borrow_mut();
@@ -87,14 +107,14 @@ impl Call<'_> {
         Ok(0)
     }
 
-    pub(super) async fn exit_thread(&self, status: u64) -> Reply {
+    pub(super) async fn exit_thread(&self, status: i32) -> Reply {
         let (kernel, thread) = (self.kernel, self.thread);
         let others = kernel.threads_of(&thread.process).into_iter().filter(|other| other.id != thread.id);
         if others.into_iter().all(|other| other.is_zombie.get()) {
             return self.exit_process(status);
         }
         let address = thread.clear_at_exit.get();
-        let _ = self.put_zeros(address, 4);
+        let _ = self.put(Ptr::new(address), 0_i32);
         kernel.futexes.wake(FutexKey { process: thread.process.id, address, is_shared: false }, 1, u32::MAX);
         // The real kernel reports the end of a process's first thread only with the last, so that thread just stays.
         if thread.id == thread.process.id {
@@ -106,13 +126,13 @@ impl Call<'_> {
         Ok(0)
     }
 
-    pub(super) fn exit_process(&self, status: u64) -> Reply {
+    pub(super) fn exit_process(&self, status: i32) -> Reply {
         self.kernel.end_process(&self.thread.process, Exit::Status(status as u8));
         Ok(0)
     }
 
     /// Whether the first argument of `kill` or `wait4` selects a process.
-    pub(super) fn selects(&self, selector: i32, process: &Process) -> bool {
+    pub(super) fn selects(&self, Selector(selector): Selector, process: &Process) -> bool {
         let group = |process: &Process| process.state.borrow().group;
         match selector {
             1.. => process.id == selector,
@@ -122,26 +142,45 @@ impl Call<'_> {
         }
     }
 
-    pub(super) async fn wait_for_child(&self, selector: u64, status: u64, options: u64, usage: u64) -> Reply {
-        let Some((id, exit)) = self.ended_child(selector as i32, options as i32).await? else { return Ok(0) };
-        self.put(status, &exit.wait_status().to_le_bytes())?;
-        self.put_zeros(usage, size_of::<libc::rusage>()).map(|_| id as u64)
+    pub(super) async fn wait_for_child(
+        &self,
+        selector: Selector,
+        status: Ptr<i32>,
+        options: Flags,
+        usage: Ptr<libc::rusage>,
+    ) -> Reply {
+        let Some((id, exit)) = self.ended_child(selector, options).await? else { return Ok(0) };
+        self.put(status, exit.wait_status())?;
+        self.put_zeros(usage).map(|_| id as u64)
     }
 
     /// `waitid`. Go waits with it.
-    pub(super) async fn wait_for_record(&self, kind: u64, id: u64, record: u64, options: u64) -> Reply {
-        let selector = match kind as libc::idtype_t {
+    pub(super) async fn wait_for_record(
+        &self,
+        kind: libc::idtype_t,
+        id: Pid,
+        record: Ptr<SignalRecord>,
+        options: Flags,
+    ) -> Reply {
+        let selector = match kind {
             libc::P_ALL => -1,
-            libc::P_PID => id as i32,
-            libc::P_PGID => (id as i32).wrapping_neg(),
+            libc::P_PID => id.0,
+            libc::P_PGID => id.0.wrapping_neg(),
             _ => return Err(Errno::EINVAL.into()),
         };
-        let ended = self.ended_child(selector, options as i32).await?;
-        self.put(record, &ended.map_or([0; _], |(id, exit)| Signal::of_child(id, exit).record()))
+        let ended = self.ended_child(Selector(selector), options).await?;
+        self.put(
+            record,
+            ended.map_or(SignalRecord::zeroed(), |(id, exit)| Signal::of_child(id, exit).record()),
+        )
     }
 
     /// Waits for a child to end, and reaps it. Returns `None` if the call must not wait.
-    async fn ended_child(&self, selector: i32, options: i32) -> Result<Option<(i32, Exit)>, Exception> {
+    async fn ended_child(
+        &self,
+        selector: Selector,
+        options: Flags,
+    ) -> Result<Option<(i32, Exit)>, Exception> {
         let processes = &self.kernel.processes;
         let reap = || {
             let is_child =
@@ -150,35 +189,35 @@ impl Call<'_> {
             let ended = children.iter().find_map(|child| Some((child.id, child.exit.get()?)));
             let ended = ended.ok_or(if children.is_empty() { Errno::ECHILD } else { Errno::EAGAIN });
             ended.inspect(|(id, _)| {
-                drop((options & libc::WNOWAIT == 0).then(|| processes.borrow_mut().remove(id)))
+                if !options.has(libc::WNOWAIT) {
+                    processes.borrow_mut().remove(id);
+                }
             })
         };
-        match self.blocking(Patience::of(options & libc::WNOHANG == 0), reap).await {
+        match self.blocking(Patience::of(!options.has(libc::WNOHANG)), reap).await {
             Err(Exception::Error(Errno::EAGAIN)) => Ok(None),
             reaped => reaped.map(Some),
         }
     }
 
-    pub(super) fn set_tid_address(&self, address: u64) -> Reply {
-        self.thread.clear_at_exit.set(address);
+    pub(super) fn set_tid_address(&self, word: Ptr<i32>) -> Reply {
+        self.thread.clear_at_exit.set(word.address);
         Ok(self.thread.id as u64)
     }
 
-    /// A process by its id. 0 means the caller.
-    fn named_process(&self, id: u64) -> nix::Result<Rc<Process>> {
-        self.kernel
-            .process(if id as i32 == 0 { self.thread.process.id } else { id as i32 })
-            .ok_or(Errno::ESRCH)
+    /// A process by its id.
+    fn named_process(&self, id: Pid) -> nix::Result<Rc<Process>> {
+        self.kernel.process(if id == Pid::CALLER { self.thread.process.id } else { id.0 }).ok_or(Errno::ESRCH)
     }
 
     /// Sessions are not modelled: a process's group stands for its session.
-    pub(super) fn group_of(&self, process: u64) -> Reply {
+    pub(super) fn group_of(&self, process: Pid) -> Reply {
         Ok(self.named_process(process)?.state.borrow().group as u64)
     }
 
-    pub(super) fn set_group(&self, process: u64, group: u64) -> Reply {
+    pub(super) fn set_group(&self, process: Pid, group: Pid) -> Reply {
         let process = self.named_process(process)?;
-        let group = if group as i32 == 0 { process.id } else { group as i32 };
+        let group = if group.0 == 0 { process.id } else { group.0 };
         process.state.borrow_mut().group = group;
         Ok(group as u64)
     }

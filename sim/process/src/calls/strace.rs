@@ -1,12 +1,14 @@
 //! Writes a finished call in the style of strace(1): `[pid 2] openat(AT_FDCWD, "log", O_WRONLY|O_CREAT) = 3`.
 
+use bytemuck::Pod;
 use nix::errno::Errno;
-use nix::fcntl::OFlag;
 use nix::libc;
-use nix::sys::signal::Signal;
 use syscalls::Sysno;
 
+use super::arguments::Array;
+use super::row::Row;
 use super::{Call, table};
+use crate::abi::{Ptr, Span};
 use crate::socket::SocketName;
 
 /// strace's default limit for strings.
@@ -26,14 +28,11 @@ impl Call<'_> {
         arguments: [u64; 6],
         result: Option<nix::Result<u64>>,
     ) -> String {
-        let parameters = Sysno::new(number as usize).and_then(table::parameters).unwrap_or(&[""; 6]);
-        let show = |(index, parameter): (usize, &&str)| {
-            let (value, next) = (arguments[index], arguments.get(index + 1).copied().unwrap_or(0));
-            let decoded =
-                self.decode(parameter.trim_start_matches('_'), value, next, result.and_then(Result::ok));
-            decoded.unwrap_or_else(|| plain(value))
+        let finished = FinishedCall { call: self, result: result.and_then(Result::ok) };
+        let shown = match Sysno::new(number as usize).and_then(table::row) {
+            Some(row) => finished.arguments(row, &arguments),
+            None => arguments.map(plain).join(", "),
         };
-        let shown = Vec::from_iter(parameters.iter().enumerate().map(show)).join(", ");
         let result = match result {
             Some(Ok(result)) => plain(result),
             Some(Err(errno)) => format!("-1 {errno:?} ({})", Errno::desc(errno)),
@@ -41,59 +40,61 @@ impl Call<'_> {
         };
         format!("[pid {}] {}({shown}) = {result}", self.thread.id, name(number))
     }
+}
 
-    fn decode(&self, parameter: &str, value: u64, next: u64, result: Option<u64>) -> Option<String> {
-        // A dead thread's number may belong to a stranger, so its memory must not be read.
-        let memory = || (!self.thread.has_ended()).then_some(self.tracee);
-        let quoted = |address, len: u64| {
-            let bytes = memory()?.read(address, len.min(STRING_BYTES_MAX) as usize).ok()?;
-            Some(format!("\"{}\"{}", bytes.escape_ascii(), if len > STRING_BYTES_MAX { "..." } else { "" }))
-        };
-        Some(match parameter {
-            "path" | "new_path" => {
-                format!("{:?}", self.texts.borrow().iter().find(|(at, _)| *at == value)?.1)
+/// A call after its answer. A method that formats an argument returns `None` if it cannot read it.
+pub(super) struct FinishedCall<'a> {
+    call: &'a Call<'a>,
+    /// `None` unless the call has succeeded.
+    pub(super) result: Option<u64>,
+}
+
+impl FinishedCall<'_> {
+    fn arguments(&self, row: &Row, mut registers: &[u64]) -> String {
+        let mut texts = Vec::new();
+        for parameter in row.parameters {
+            let (own, rest) = registers.split_at(parameter.registers);
+            registers = rest;
+            if parameter.is_traced {
+                for (register, format) in own.iter().zip(parameter.formats) {
+                    texts.push(format(own, self).unwrap_or_else(|| plain(*register)));
+                }
             }
-            "folder" | "new_folder" if value as i32 == libc::AT_FDCWD => "AT_FDCWD".to_owned(),
-            "fd" | "millis" | "selector" => (value as i32).to_string(),
-            "data" => quoted(value, next)?,
-            "buffer" => quoted(value, result?)?,
-            "vectors" => {
-                let vectors = memory().and(self.vectors(value, next).ok())?;
-                let parts = vectors.iter().map(|(address, len)| quoted(*address, *len));
-                format!("[{}]", parts.collect::<Option<Vec<_>>>()?.join(", "))
-            }
-            "pair" => {
-                format!("[{}, {}]", memory()?.read_int(value).ok()?, memory()?.read_int(value + 4).ok()?)
-            }
-            "timespec" | "timeval" => {
-                let [seconds, fraction] = memory()?.read_words(value).ok()?;
-                format!(
-                    "{{tv_sec={seconds}, tv_{}sec={fraction}}}",
-                    if parameter == "timespec" { 'n' } else { 'u' }
-                )
-            }
-            "name" => match memory().and(self.name((value, size_of::<libc::sockaddr_un>() as u64)).ok())? {
-                SocketName::Netlink => "netlink".to_owned(),
-                SocketName::Internet(address) => format!("{{AF_INET, {address}}}"),
-                SocketName::Unix(path) => format!("{{AF_UNIX, {:?}}}", path.trim_end_matches('\0')),
-            },
-            "open_flags" => {
-                let access =
-                    ["O_RDONLY", "O_WRONLY", "O_RDWR"].get((value as i32 & libc::O_ACCMODE) as usize)?;
-                let flags = OFlag::from_bits_truncate(value as i32 & !libc::O_ACCMODE);
-                flags.iter_names().fold((*access).to_owned(), |text, (name, _)| format!("{text}|{name}"))
-            }
-            "family" => ["AF_UNSPEC", "AF_UNIX", "AF_INET"].get(value as usize)?.to_string(),
-            "socket_type" => ["0", "SOCK_STREAM", "SOCK_DGRAM"].get(value as usize & 0xf)?.to_string(),
-            "futex_operation" => match value as i32 & libc::FUTEX_CMD_MASK {
-                libc::FUTEX_WAIT | libc::FUTEX_WAIT_BITSET => "FUTEX_WAIT".to_owned(),
-                libc::FUTEX_WAKE | libc::FUTEX_WAKE_BITSET => "FUTEX_WAKE".to_owned(),
-                _ => return None,
-            },
-            "signal" => Signal::try_from(value as i32).ok()?.as_str().to_owned(),
-            "mode" => format!("0{value:o}"),
-            "flags" if value != 0 => format!("{value:#x}"),
-            _ => return None,
+        }
+        texts.join(", ")
+    }
+
+    /// A dead thread's number may belong to a stranger, so its memory must not be read.
+    fn alive(&self) -> Option<&Call<'_>> {
+        (!self.call.thread.has_ended()).then_some(self.call)
+    }
+
+    pub(super) fn load<T: Pod>(&self, pointer: Ptr<T>) -> Option<T> {
+        self.alive()?.tracee.load(pointer).ok()
+    }
+
+    /// A string as the call has read it.
+    pub(super) fn text(&self, start: Ptr<u8>) -> Option<String> {
+        let texts = self.call.texts.borrow();
+        texts.iter().find(|(address, _)| *address == start.address).map(|(_, text)| format!("{text:?}"))
+    }
+
+    pub(super) fn quoted(&self, Span { address, len }: Span) -> Option<String> {
+        let bytes = self.alive()?.tracee.read(address, len.min(STRING_BYTES_MAX) as usize).ok()?;
+        Some(format!("\"{}\"{}", bytes.escape_ascii(), if len > STRING_BYTES_MAX { "..." } else { "" }))
+    }
+
+    pub(super) fn all_quoted(&self, array: Array<Span>) -> Option<String> {
+        let parts = self.alive()?.vectors(array).ok()?.into_iter().map(|data| self.quoted(data));
+        Some(format!("[{}]", parts.collect::<Option<Vec<_>>>()?.join(", ")))
+    }
+
+    pub(super) fn socket_name(&self, address: u64) -> Option<String> {
+        let longest = Span { address, len: size_of::<libc::sockaddr_un>() as u64 };
+        Some(match self.alive()?.name(longest).ok()? {
+            SocketName::Netlink => "netlink".to_owned(),
+            SocketName::Internet(address) => format!("{{AF_INET, {address}}}"),
+            SocketName::Unix(path) => format!("{{AF_UNIX, {:?}}}", path.trim_end_matches('\0')),
         })
     }
 }

@@ -4,76 +4,84 @@ use std::cell::Cell;
 use std::rc::Rc;
 use std::task::Waker;
 
+use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
+use super::arguments::{Clock, Fd, Flags, Millis};
 use super::{Call, Exception, Reply};
+use crate::abi::{Ptr, SECOND, TimeStruct, TimerSetting, Timespec, Timeval};
 use crate::descriptor::{Counter, Object, Timer};
 use crate::polling::POLLING_NAPS;
 use crate::signal::Signal;
 
-/// The unit of the second field of a `struct timespec`, and that of a `struct timeval`.
-pub(super) const NANOS: u64 = 1;
-pub(super) const MICROS: u64 = 1_000;
-const SECOND: u64 = 1_000_000_000;
-/// Longer times are cut to this one, so that no sum overflows. It is about 146 years.
-const FOREVER: u64 = 1 << 62;
 /// Linux lets a sleep end this much later (prctl(2), `PR_SET_TIMERSLACK`).
 const SLACK: u64 = 50_000;
 
 /// The next expiration of a timer, and its period or 0.
 type Schedule = Option<(u64, u64)>;
 
+/// `struct timezone` of `include/uapi/linux/time.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct Timezone {
+    minutes_west: i32,
+    daylight_saving: i32,
+}
+
 impl Call<'_> {
     /// Computing takes no time, so the clocks of CPU time follow the monotonic one.
-    pub(super) fn clock(&self, clock: u64) -> u64 {
-        match clock as i32 {
+    pub(super) fn clock(&self, clock: Clock) -> u64 {
+        match clock.0 {
             libc::CLOCK_REALTIME | libc::CLOCK_REALTIME_COARSE | libc::CLOCK_TAI => self.kernel.wall(),
             _ => self.kernel.now(),
         }
     }
 
-    /// Reads seconds and a fraction in `unit`. `None` for a null pointer.
-    pub(super) fn duration(&self, address: u64, unit: u64) -> nix::Result<Option<u64>> {
-        if address == 0 {
+    /// Reads a time. `None` for a null pointer.
+    pub(super) fn duration(&self, time: Ptr<impl TimeStruct>) -> nix::Result<Option<u64>> {
+        if time.is_null() {
             return Ok(None);
         }
-        match self.tracee.read_words(address)? {
-            [seconds, fraction] if (seconds as i64) < 0 || fraction >= SECOND / unit => Err(Errno::EINVAL),
-            [seconds, fraction] => Ok(Some(seconds.saturating_mul(SECOND).min(FOREVER) + fraction * unit)),
-        }
+        self.tracee.load(time)?.to_nanos().map(Some)
     }
 
     /// The deadline of a timeout.
-    pub(super) fn after(&self, address: u64, unit: u64) -> nix::Result<Option<u64>> {
-        Ok(self.duration(address, unit)?.map(|duration| self.kernel.now() + duration))
+    pub(super) fn after(&self, timeout: Ptr<impl TimeStruct>) -> nix::Result<Option<u64>> {
+        Ok(self.duration(timeout)?.map(|duration| self.kernel.now() + duration))
     }
 
-    pub(super) fn after_millis(&self, millis: u64) -> Option<u64> {
-        u64::try_from(millis as i32).ok().map(|millis| self.kernel.now() + millis * 1_000_000)
+    pub(super) fn after_millis(&self, timeout: Millis) -> Option<u64> {
+        u64::try_from(timeout.0).ok().map(|millis| self.kernel.now() + millis * 1_000_000)
     }
 
     /// The deadline for a time of any clock. A later jump of the wall clock does not move it.
-    pub(super) fn deadline_at(&self, clock: u64, time: u64) -> u64 {
+    pub(super) fn deadline_at(&self, clock: Clock, time: u64) -> u64 {
         self.kernel.now() + time.saturating_sub(self.clock(clock))
     }
 
-    pub(super) fn put_time(&self, address: u64, time: u64, unit: u64) -> Reply {
-        self.put_words(address, &[time / SECOND, time % SECOND / unit])
+    pub(super) fn put_time<T: TimeStruct>(&self, result: Ptr<T>, time: u64) -> Reply {
+        self.put(result, T::from_nanos(time))
     }
 
-    pub(super) fn time_of_day(&self, address: u64, zone: u64) -> Reply {
-        self.put_zeros(zone, 8).and(self.put_time(address, self.kernel.wall(), MICROS))
+    pub(super) fn time_of_day(&self, time: Ptr<Timeval>, zone: Ptr<Timezone>) -> Reply {
+        self.put_zeros(zone).and(self.put_time(time, self.kernel.wall()))
     }
 
-    pub(super) fn seconds(&self, address: u64) -> Reply {
+    pub(super) fn seconds(&self, result: Ptr<u64>) -> Reply {
         let seconds = self.kernel.wall() / SECOND;
-        self.put_words(address, &[seconds]).map(|_| seconds)
+        self.put(result, seconds).map(|_| seconds)
     }
 
-    pub(super) async fn sleep(&self, clock: u64, flags: u64, address: u64, remainder: u64) -> Reply {
+    pub(super) async fn sleep(
+        &self,
+        clock: Clock,
+        flags: Flags,
+        time: Ptr<Timespec>,
+        remainder: Ptr<Timespec>,
+    ) -> Reply {
         let (time, is_absolute) =
-            (self.duration(address, NANOS)?.ok_or(Errno::EFAULT)?, flags as i32 & libc::TIMER_ABSTIME != 0);
+            (self.duration(time)?.ok_or(Errno::EFAULT)?, flags.has(libc::TIMER_ABSTIME));
         let deadline = if is_absolute { self.deadline_at(clock, time) } else { self.kernel.now() + time };
         let is_nap = !is_absolute && time <= SLACK;
         let naps =
@@ -86,11 +94,9 @@ impl Call<'_> {
         if slept.is_ok() {
             return Ok(0);
         }
-        self.put_time(
-            if is_absolute { 0 } else { remainder },
-            deadline.saturating_sub(self.kernel.now()),
-            NANOS,
-        )?;
+        if !is_absolute {
+            self.put_time(remainder, deadline.saturating_sub(self.kernel.now()))?;
+        }
         Err(Errno::EINTR.into())
     }
 
@@ -115,23 +121,22 @@ impl Call<'_> {
         Ok(())
     }
 
-    /// Reads a period and a value, as in `struct itimerspec`. `deadline` converts a value that is not zero.
-    fn schedule(&self, address: u64, unit: u64, deadline: impl FnOnce(u64) -> u64) -> nix::Result<Schedule> {
-        let period = self.duration(address, unit)?.ok_or(Errno::EFAULT)?;
-        Ok(self
-            .duration(address + 16, unit)?
-            .filter(|value| *value > 0)
-            .map(|value| (deadline(value), period)))
+    /// Reads the setting of a timer. `deadline` converts a value that is not zero.
+    fn schedule(
+        &self,
+        setting: Ptr<TimerSetting<impl TimeStruct>>,
+        deadline: impl FnOnce(u64) -> u64,
+    ) -> nix::Result<Schedule> {
+        let TimerSetting { period, value } = self.tracee.load(setting)?;
+        let period = period.to_nanos()?;
+        let value = value.to_nanos()?;
+        Ok((value > 0).then(|| (deadline(value), period)))
     }
 
-    fn put_schedule(&self, address: u64, schedule: Schedule, unit: u64) -> Reply {
-        let (left, period) =
-            schedule.map_or((0, 0), |(due, period)| (due.saturating_sub(self.kernel.now()), period));
-        self.put_time(address, period, unit).and(self.put_time(
-            if address == 0 { 0 } else { address + 16 },
-            left,
-            unit,
-        ))
+    fn put_schedule<T: TimeStruct>(&self, result: Ptr<TimerSetting<T>>, schedule: Schedule) -> Reply {
+        let (due, period) = schedule.unwrap_or_default();
+        let left = due.saturating_sub(self.kernel.now());
+        self.put(result, TimerSetting { period: T::from_nanos(period), value: T::from_nanos(left) })
     }
 
     /// Fires a timer until its owner is gone or its schedule is replaced. `fire` gets the number of expirations.
@@ -166,31 +171,42 @@ impl Call<'_> {
         before
     }
 
-    pub(super) fn alarm(&self, seconds: u64) -> Reply {
-        let (seconds, now) = (u64::from(seconds as u32), self.kernel.now());
+    pub(super) fn alarm(&self, seconds: u32) -> Reply {
+        let (seconds, now) = (u64::from(seconds), self.kernel.now());
         let before = self.set_alarm((seconds > 0).then_some((now + seconds * SECOND, 0)));
         Ok(before.map_or(0, |(due, _)| ((due.saturating_sub(now) + SECOND / 2) / SECOND).max(1)))
     }
 
-    pub(super) fn set_interval_timer(&self, which: u64, new: u64, old: u64) -> Reply {
-        if which as i32 != libc::ITIMER_REAL {
+    pub(super) fn set_interval_timer(
+        &self,
+        which: i32,
+        new: Ptr<TimerSetting<Timeval>>,
+        old: Ptr<TimerSetting<Timeval>>,
+    ) -> Reply {
+        if which != libc::ITIMER_REAL {
             return Err(Exception::Unsupported(Some("timers of CPU time")));
         }
-        let schedule = self.schedule(new, MICROS, |value| self.kernel.now() + value)?;
-        self.put_schedule(old, self.set_alarm(schedule), MICROS)
+        let schedule = self.schedule(new, |value| self.kernel.now() + value)?;
+        self.put_schedule(old, self.set_alarm(schedule))
     }
 
-    pub(super) fn create_timer(&self, clock: u64, flags: u64) -> Reply {
-        let timer = Timer { clock: clock as i32, expirations: Counter::default(), due: Cell::new(None) };
-        self.install(Object::Timer(Rc::new(timer)), flags as i32 | libc::O_RDWR)
+    pub(super) fn create_timer(&self, clock: Clock, flags: Flags) -> Reply {
+        let timer = Timer { clock: clock.0, expirations: Counter::default(), due: Cell::new(None) };
+        self.install(Object::Timer(Rc::new(timer)), flags.0 | libc::O_RDWR)
     }
 
-    pub(super) fn set_timer(&self, descriptor: u64, flags: u64, new: u64, old: u64) -> Reply {
+    pub(super) fn set_timer(
+        &self,
+        descriptor: Fd,
+        flags: Flags,
+        new: Ptr<TimerSetting<Timespec>>,
+        old: Ptr<TimerSetting<Timespec>>,
+    ) -> Reply {
         let description = self.description(descriptor)?;
         let Object::Timer(timer) = &description.object else { return Err(Errno::EINVAL.into()) };
-        let schedule = self.schedule(new, NANOS, |value| match flags as i32 & libc::TFD_TIMER_ABSTIME {
+        let schedule = self.schedule(new, |value| match flags.0 & libc::TFD_TIMER_ABSTIME {
             0 => self.kernel.now() + value,
-            _ => self.deadline_at(timer.clock as u64, value),
+            _ => self.deadline_at(Clock(timer.clock), value),
         })?;
         let (before, changes) = (timer.due.replace(schedule), self.kernel.changes.clone());
         timer.expirations.value.set(0);
@@ -202,6 +218,6 @@ impl Call<'_> {
                 changes.announce();
             },
         );
-        self.put_schedule(old, before, NANOS)
+        self.put_schedule(old, before)
     }
 }

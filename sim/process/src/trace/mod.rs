@@ -15,4 +15,4 @@ pub use cpu::{can_hide_rdrand, cpu_model};
 pub(crate) use page::SharedPage;
 pub(crate) use pin::CorePin;
 pub(crate) use start::{USER_ID, WATCHDOG_PERIOD};
-pub(crate) use tracee::{SignalRecord, Stop, Tracee};
+pub(crate) use tracee::{Stop, Tracee};

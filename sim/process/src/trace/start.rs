@@ -6,14 +6,17 @@ use std::process::{Command, Stdio};
 use std::rc::Rc;
 use std::time::Duration;
 
+use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
+use seccompiler::sock_filter;
 use syscalls::Sysno;
 
 use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
 use super::tracee::{SYSCALL_BYTES, Tracee, path_for_guests};
 use super::{sys, vdso};
+use crate::abi::{Ptr, TimeStruct as _, TimerSetting, Timespec};
 
 /// The user and the group of every guest. Some servers refuse to run as root.
 pub(crate) const USER_ID: u64 = 1000;
@@ -21,47 +24,57 @@ pub(crate) const USER_ID: u64 = 1000;
 /// It is short enough that a guest cannot take much memory in between.
 pub(crate) const WATCHDOG_PERIOD: Duration = Duration::from_millis(20);
 
-/// The calls that need no stop. They change only the caller's memory, and their results repeat.
-const UNTRACED: [Sysno; 9] = [
-    Sysno::brk,
-    Sysno::munmap,
-    Sysno::mremap,
-    Sysno::mprotect,
-    Sysno::madvise,
-    Sysno::rt_sigreturn,
-    Sysno::sigaltstack,
-    Sysno::set_robust_list,
-    Sysno::arch_prctl,
-];
-
 /// From `asm/prctl.h`.
 const ARCH_SET_CPUID: u64 = 0x1012;
 
-/// The seccomp filter, in the format of seccomp(2). It stops at all but [`UNTRACED`] calls and anonymous mappings.
-fn filter() -> Vec<u8> {
-    const LOAD: u16 = 0x20;
-    const IF_EQUAL: u16 = 0x15;
-    const IF_SET: u16 = 0x45;
-    const RETURN: u16 = 0x06;
-    const AUDIT_ARCH_X86_64: u32 = 0xc000_003e;
-    // The offsets are those of `seccomp_data`. Calls of 32 bits have other numbers, so they must not pass.
-    let mut steps = vec![(LOAD, 0, 0, 4), (IF_EQUAL, 1, 0, AUDIT_ARCH_X86_64)];
-    steps.extend([(RETURN, 0, 0, libc::SECCOMP_RET_ERRNO | libc::ENOSYS as u32), (LOAD, 0, 0, 0)]);
-    for (index, call) in UNTRACED.iter().enumerate() {
-        steps.push((IF_EQUAL, (UNTRACED.len() - index + 3) as u8, 0, call.id() as u32));
-    }
-    steps.extend([(IF_EQUAL, 0, 2, Sysno::mmap.id() as u32), (LOAD, 0, 0, 16 + 3 * 8)]);
-    steps.push((IF_SET, 1, 0, libc::MAP_ANONYMOUS as u32));
-    steps.extend([(RETURN, 0, 0, libc::SECCOMP_RET_TRACE), (RETURN, 0, 0, libc::SECCOMP_RET_ALLOW)]);
-    let encode = |(code, yes, no, value): (u16, u8, u8, u32)| {
-        [&code.to_le_bytes()[..], &[yes, no], &value.to_le_bytes()].concat()
-    };
-    steps.into_iter().flat_map(encode).collect()
+/// `struct sock_fprog` of `include/uapi/linux/filter.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct FilterProgram {
+    count: u16,
+    padding: [u8; 6],
+    instructions: Ptr<FilterInstruction>,
+}
+const _: () = assert!(size_of::<FilterProgram>() == size_of::<libc::sock_fprog>());
+
+/// `struct sock_filter` of `include/uapi/linux/filter.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct FilterInstruction {
+    code: u16,
+    jump_if_true: u8,
+    jump_if_false: u8,
+    operand: u32,
+}
+const _: () = assert!(size_of::<FilterInstruction>() == size_of::<libc::sock_filter>());
+
+/// `struct sigevent` of `include/uapi/asm-generic/siginfo.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct SignalEvent {
+    value: u64,
+    signal: i32,
+    method: i32,
+    rest: [u8; 48],
+}
+const _: () = assert!(size_of::<SignalEvent>() == size_of::<libc::sigevent>());
+
+/// An entry of the auxiliary vector, as `create_elf_tables` in `fs/binfmt_elf.c` writes it.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct AuxiliaryValue {
+    kind: u64,
+    value: u64,
 }
 
 impl Tracee {
     /// Starts a command, and leaves it stopped before its first instruction. `random` becomes its `AT_RANDOM`.
-    pub(crate) fn spawn(mut command: Command, page: Rc<SharedPage>, random: [u8; 16]) -> io::Result<Self> {
+    pub(crate) fn spawn(
+        mut command: Command,
+        filter: &[sock_filter],
+        page: Rc<SharedPage>,
+        random: [u8; 16],
+    ) -> io::Result<Self> {
         // A group of its own keeps the terminal's signals away.
         command
             .current_dir("/")
@@ -78,7 +91,8 @@ impl Tracee {
             | Options::PTRACE_O_TRACECLONE
             | Options::PTRACE_O_TRACEFORK
             | Options::PTRACE_O_TRACEEXEC;
-        let prepared = ptrace::setoptions(process, options).and_then(|()| this.prepare_image(random, true));
+        let prepared =
+            ptrace::setoptions(process, options).and_then(|()| this.prepare_image(random, Some(filter)));
         if prepared.is_err() {
             this.kill_process();
             this.reap();
@@ -96,7 +110,7 @@ impl Tracee {
     ) -> nix::Result<()> {
         let path = self.page.stage(&[path.as_bytes(), &[0]].concat());
         self.call(Sysno::execve, [path, arguments, environment, 0, 0, 0])?;
-        self.prepare_image(random, false).inspect_err(|_| self.kill_process())
+        self.prepare_image(random, None).inspect_err(|_| self.kill_process())
     }
 
     /// Runs `clone`, and returns the new thread. It is stopped before its first instruction.
@@ -119,7 +133,8 @@ impl Tracee {
     }
 
     /// Gives a fresh image the shared page, our vDSO and repeatable auxiliary values.
-    fn prepare_image(&self, random: [u8; 16], is_first: bool) -> nix::Result<()> {
+    /// Only the first image needs the seccomp filter. Later ones inherit it.
+    fn prepare_image(&self, random: [u8; 16], filter: Option<&[sock_filter]>) -> nix::Result<()> {
         let entry = ptrace::getregs(self.thread)?;
         // The image has made no call yet, so it borrows the instruction for ours.
         let code = entry.rip as ptrace::AddressType;
@@ -127,11 +142,8 @@ impl Tracee {
         ptrace::write(self.thread, code, 0x050f)?;
         self.registers.set(user_regs_struct { rip: entry.rip + SYSCALL_BYTES, ..entry });
         self.map_page(entry.rsp)?;
-        if is_first {
-            let filter = filter();
-            let header = [filter.len() as u64 / 8, self.page.stage(&[]) + 16].map(u64::to_le_bytes);
-            let program = self.page.stage(&[header.as_flattened(), &filter].concat());
-            self.call(Sysno::seccomp, [libc::SECCOMP_SET_MODE_FILTER.into(), 0, program, 0, 0, 0])?;
+        if let Some(filter) = filter {
+            self.install_filter(filter)?;
         }
         // Some processors cannot fault on CPUID. Their guests may then use RDRAND, and a run may not repeat.
         let _ = self.call(Sysno::arch_prctl, [ARCH_SET_CPUID, 0, 0, 0, 0, 0]);
@@ -140,6 +152,19 @@ impl Tracee {
         self.registers.set(entry);
         self.replace_auxiliary_values(entry.rsp, random)?;
         self.finish(0)
+    }
+
+    fn install_filter(&self, filter: &[sock_filter]) -> nix::Result<()> {
+        // The instructions follow their header in the scratch area.
+        let instructions = Ptr::new(self.page.stage(&[]) + size_of::<FilterProgram>() as u64);
+        let header = FilterProgram { count: filter.len() as u16, instructions, ..FilterProgram::zeroed() };
+        let mut bytes = bytes_of(&header).to_vec();
+        for &sock_filter { code, jt, jf, k } in filter {
+            let instruction = FilterInstruction { code, jump_if_true: jt, jump_if_false: jf, operand: k };
+            bytes.extend(bytes_of(&instruction));
+        }
+        let program = self.page.stage(&bytes);
+        self.call(Sysno::seccomp, [libc::SECCOMP_SET_MODE_FILTER.into(), 0, program, 0, 0, 0]).map(drop)
     }
 
     fn map_page(&self, stack: u64) -> nix::Result<()> {
@@ -163,30 +188,32 @@ impl Tracee {
     /// Stops the process after each [`WATCHDOG_PERIOD`] of its CPU time. No guest can block SIGSTOP, and `run` drops it.
     fn start_watchdog(&self) -> nix::Result<()> {
         let event =
-            self.page.stage([0, libc::SIGSTOP as u64, 0, 0, 0, 0, 0, 0].map(u64::to_le_bytes).as_flattened());
-        let id_at = event + 64;
-        self.call(Sysno::timer_create, [libc::CLOCK_PROCESS_CPUTIME_ID as u64, event, id_at, 0, 0, 0])?;
-        let (id, nanos) = (self.read_int(id_at)?, WATCHDOG_PERIOD.subsec_nanos().into());
-        let period = self.page.stage([0, nanos, 0, nanos].map(u64::to_le_bytes).as_flattened());
-        self.call(Sysno::timer_settime, [id as u64, 0, period, 0, 0, 0]).map(drop)
+            SignalEvent { signal: libc::SIGSTOP, method: libc::SIGEV_SIGNAL, ..SignalEvent::zeroed() };
+        let event_at = self.page.stage(bytes_of(&event));
+        let id_at = event_at + size_of::<SignalEvent>() as u64;
+        self.call(Sysno::timer_create, [libc::CLOCK_PROCESS_CPUTIME_ID as u64, event_at, id_at, 0, 0, 0])?;
+        let id: i32 = self.load(Ptr::new(id_at))?;
+        let period = Timespec::from_nanos(WATCHDOG_PERIOD.as_nanos() as u64);
+        let setting_at = self.page.stage(bytes_of(&TimerSetting { period, value: period }));
+        self.call(Sysno::timer_settime, [id as u64, 0, setting_at, 0, 0, 0]).map(drop)
     }
 
     /// The initial stack holds the count of arguments, the arguments, the environment and then the auxiliary vector
     /// (System V ABI for AMD64, figure 3.9).
     fn replace_auxiliary_values(&self, stack: u64, random: [u8; 16]) -> nix::Result<()> {
-        let [arguments] = self.read_words(stack)?;
+        let arguments: u64 = self.load(Ptr::new(stack))?;
         let mut at = stack + 8 * (arguments + 2);
-        while self.read_words(at)? != [0] {
+        while self.load(Ptr::<u64>::new(at))? != 0 {
             at += 8;
         }
-        for at in (at + 8..).step_by(16) {
-            match self.read_words(at)? {
-                [libc::AT_NULL, _] => break,
-                [libc::AT_RANDOM, address] => self.write(address, &random)?,
-                [libc::AT_SYSINFO_EHDR, _] => self.write_words(at + 8, &[PAGE_ADDRESS + VDSO_AT])?,
-                [libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID, _] => {
-                    self.write_words(at + 8, &[USER_ID])?
-                }
+        for entry in (at + 8..).step_by(size_of::<AuxiliaryValue>()).map(Ptr::new) {
+            let AuxiliaryValue { kind, value } = self.load(entry)?;
+            let replace = |value| self.store(entry, AuxiliaryValue { kind, value });
+            match kind {
+                libc::AT_NULL => break,
+                libc::AT_RANDOM => self.write(value, &random)?,
+                libc::AT_SYSINFO_EHDR => replace(PAGE_ADDRESS + VDSO_AT)?,
+                libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID => replace(USER_ID)?,
                 _ => {}
             }
         }

@@ -16,9 +16,8 @@ use nix::sys::mman::{MapFlags, ProtFlags, mmap, munmap};
 use nix::unistd::Pid;
 
 use super::page::{BUDGET_AT, MONOTONIC_AT, PAGE_ADDRESS, READ_NANOS, WALL_OFFSET_AT};
+use crate::abi::SignalRecord;
 
-/// A `siginfo_t`.
-pub(crate) type SignalRecord = [u8; 128];
 const _: () = assert!(size_of::<SignalRecord>() == size_of::<libc::siginfo_t>());
 
 /// The stack limit decides where the kernel puts mappings, so it must not depend on the user's shell.
@@ -87,8 +86,10 @@ pub(super) fn blocked_signals(thread: Pid) -> nix::Result<u64> {
 /// Replaces the record of the signal at which a thread has stopped.
 pub(super) fn set_signal_record(thread: Pid, record: &SignalRecord) -> nix::Result<()> {
     // SAFETY: the kernel reads one `siginfo_t`, which has the size of `record`. It needs no alignment.
-    Errno::result(unsafe { libc::ptrace(libc::PTRACE_SETSIGINFO, thread.as_raw(), 0_usize, record.as_ptr()) })
-        .map(drop)
+    Errno::result(unsafe {
+        libc::ptrace(libc::PTRACE_SETSIGINFO, thread.as_raw(), 0_usize, &raw const *record)
+    })
+    .map(drop)
 }
 
 /// Makes a command start traced and with fixed addresses. It dies with the thread that starts it.

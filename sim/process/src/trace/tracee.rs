@@ -8,6 +8,7 @@ use std::io::{IoSlice, IoSliceMut};
 use std::os::fd::AsRawFd;
 use std::rc::Rc;
 
+use bytemuck::Pod;
 use nix::errno::Errno;
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace;
@@ -17,8 +18,8 @@ use syscalls::Sysno;
 
 use super::cpu;
 use super::page::SharedPage;
-pub(crate) use super::sys::SignalRecord;
 use super::sys::{self, Until};
+use crate::abi::{Ptr, SignalRecord};
 
 /// The length of the instruction `syscall`.
 pub(super) const SYSCALL_BYTES: u64 = 2;
@@ -214,13 +215,14 @@ impl Tracee {
         Some(self.read_some(address, len)).filter(|bytes| bytes.len() == len).ok_or(Errno::EFAULT)
     }
 
-    pub(crate) fn read_words<const N: usize>(&self, address: u64) -> nix::Result<[u64; N]> {
-        let bytes = self.read(address, 8 * N)?;
-        Ok(std::array::from_fn(|index| u64::from_le_bytes(bytes.as_chunks().0[index])))
+    pub(crate) fn load<T: Pod>(&self, pointer: Ptr<T>) -> nix::Result<T> {
+        Ok(bytemuck::pod_read_unaligned(&self.read(pointer.address, size_of::<T>())?))
     }
 
-    pub(crate) fn read_int(&self, address: u64) -> nix::Result<i32> {
-        Ok(i32::from_le_bytes(self.read(address, 4)?.as_chunks().0[0]))
+    /// Reads an array. The caller must limit a count that the guest has chosen.
+    pub(crate) fn load_all<T: Pod>(&self, first: Ptr<T>, count: usize) -> nix::Result<Vec<T>> {
+        let bytes = self.read(first.address, count * size_of::<T>())?;
+        Ok(bytes.chunks_exact(size_of::<T>()).map(bytemuck::pod_read_unaligned).collect())
     }
 
     pub(crate) fn write(&self, address: u64, bytes: &[u8]) -> nix::Result<()> {
@@ -231,8 +233,8 @@ impl Tracee {
         }
     }
 
-    pub(crate) fn write_words(&self, address: u64, words: &[u64]) -> nix::Result<()> {
-        self.write(address, &Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes())))
+    pub(crate) fn store<T: Pod>(&self, pointer: Ptr<T>, value: T) -> nix::Result<()> {
+        self.write(pointer.address, bytemuck::bytes_of(&value))
     }
 
     /// Runs `mmap` on one of the supervisor's files. The descriptor in `arguments` is ignored.

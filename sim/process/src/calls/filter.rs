@@ -1,0 +1,52 @@
+//! The seccomp filter. It stops a guest at each call that the [table](super::table) does not make native.
+
+use std::collections::BTreeMap;
+use std::sync::LazyLock;
+
+use nix::libc;
+use seccompiler::{
+    BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
+    SeccompRule, TargetArch,
+};
+
+use super::row::{Mark, Row, Status};
+use super::table;
+
+pub(crate) static FILTER: LazyLock<BpfProgram> =
+    LazyLock::new(|| compile().expect("the table's native rows must make a valid filter"));
+
+fn compile() -> Result<BpfProgram, BackendError> {
+    let mut native = BTreeMap::new();
+    for &number in table::SECTIONS.iter().flat_map(|section| section.calls) {
+        let row = table::row(number).expect("each call of a section has a row");
+        let rules = rules(row)?;
+        // A call without rules always matches.
+        if row.status == Status::Native || !rules.is_empty() {
+            native.insert(number.id().into(), rules);
+        }
+    }
+    let filter =
+        SeccompFilter::new(native, SeccompAction::Trace(0), SeccompAction::Allow, TargetArch::x86_64)?;
+    let mut program = BpfProgram::try_from(filter)?;
+    // The library kills a process for a call of 32 bits. The run would lose its machine, so the call fails instead.
+    for instruction in &mut program {
+        if u32::from(instruction.code) == libc::BPF_RET && instruction.k == libc::SECCOMP_RET_KILL_PROCESS {
+            instruction.k = SeccompAction::Errno(libc::ENOSYS as u32).into();
+        }
+    }
+    Ok(program)
+}
+
+/// One rule for each flag that makes the call native.
+fn rules(row: &Row) -> Result<Vec<SeccompRule>, BackendError> {
+    let mut rules = Vec::new();
+    for mark in row.marks {
+        let Mark::NativeIf { parameter, bits, .. } = *mark else { continue };
+        let register = row.register_of(parameter) as u8;
+        let bits = u64::from(bits as u32);
+        let is_set =
+            SeccompCondition::new(register, SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(bits), bits)?;
+        rules.push(SeccompRule::new(vec![is_set])?);
+    }
+    Ok(rules)
+}
