@@ -7,10 +7,12 @@ use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
+use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::libc::{self, user_regs_struct};
 
 use super::Tracee;
-use super::elf::{self, Segment, fields};
+use super::elf::{self, Segment};
+use crate::abi::Timeval;
 
 const PAGE_BYTES: u64 = 4096;
 /// Memory is copied in parts of this size. A part of zeros becomes a hole.
@@ -34,25 +36,49 @@ impl Mapping {
     }
 }
 
-/// `content` must be a multiple of four bytes.
-fn note(kind: i32, content: &[u8]) -> Vec<u8> {
-    [&fields(&[(4, 5), (4, content.len() as u64), (4, kind as u64)])[..], b"CORE\0\0\0\0", content].concat()
+/// `Elf64_Nhdr` of `include/uapi/linux/elf.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct NoteHeader {
+    name_bytes: u32,
+    content_bytes: u32,
+    kind: i32,
 }
 
-/// A `struct elf_prstatus` with a thread's id and registers.
+/// `struct elf_prstatus` of `include/linux/elfcore.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct ThreadStatus {
+    signal_record: [i32; 3],
+    signal: i16,
+    padding: u16,
+    pending_signals: u64,
+    blocked_signals: u64,
+    id: i32,
+    parent: i32,
+    group: i32,
+    session: i32,
+    cpu_times: [Timeval; 4],
+    /// In the order of `struct user_regs_struct`.
+    registers: [u64; 27],
+    has_float_registers: u32,
+    end_padding: u32,
+}
+
+/// `content` must be a multiple of four bytes.
+fn note(kind: i32, content: &[u8]) -> Vec<u8> {
+    let header = NoteHeader { name_bytes: 5, content_bytes: content.len() as u32, kind };
+    [bytes_of(&header), b"CORE\0\0\0\0", content].concat()
+}
+
+/// A [`ThreadStatus`] with a thread's id and registers.
 fn status(id: i32, it: user_regs_struct) -> Vec<u8> {
-    const ID_AT: usize = 32;
-    const REGISTERS_AT: usize = 112;
     #[rustfmt::skip]
     let registers = [
         it.r15, it.r14, it.r13, it.r12, it.rbp, it.rbx, it.r11, it.r10, it.r9, it.r8, it.rax, it.rcx, it.rdx, it.rsi,
         it.rdi, it.orig_rax, it.rip, it.cs, it.eflags, it.rsp, it.ss, it.fs_base, it.gs_base, it.ds, it.es, it.fs, it.gs,
     ];
-    let mut status = vec![0; REGISTERS_AT];
-    status[ID_AT..][..4].copy_from_slice(&id.to_le_bytes());
-    // The last word says that no note of floating-point registers follows.
-    status.extend(registers.into_iter().chain([0]).flat_map(u64::to_le_bytes));
-    status
+    bytes_of(&ThreadStatus { id, registers, ..ThreadStatus::zeroed() }).to_vec()
 }
 
 /// `threads` are those of one process, each with the id that the guest sees.

@@ -1,11 +1,45 @@
 //! The parts of elf(5) that both the vDSO and a core file need.
 
+use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::libc;
 
-const HEADER_BYTES: u64 = 64;
-const SEGMENT_HEADER_BYTES: u64 = 56;
+/// `Elf64_Ehdr` of `include/uapi/linux/elf.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct FileHeader {
+    identity: [u8; 16],
+    kind: u16,
+    machine: u16,
+    version: u32,
+    entry: u64,
+    segments_at: u64,
+    sections_at: u64,
+    flags: u32,
+    header_bytes: u16,
+    segment_header_bytes: u16,
+    segments: u16,
+    section_header_bytes: u16,
+    sections: u16,
+    names_section: u16,
+}
+const _: () = assert!(size_of::<FileHeader>() == size_of::<libc::Elf64_Ehdr>());
 
-/// A program header. The segment has the same size in the file and in memory.
+/// `Elf64_Phdr` of `include/uapi/linux/elf.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct SegmentHeader {
+    kind: u32,
+    flags: u32,
+    offset: u64,
+    address: u64,
+    physical_address: u64,
+    file_bytes: u64,
+    memory_bytes: u64,
+    align: u64,
+}
+const _: () = assert!(size_of::<SegmentHeader>() == size_of::<libc::Elf64_Phdr>());
+
+/// A segment that has the same size in the file and in memory.
 pub(super) struct Segment {
     pub(super) kind: u32,
     /// `PF_R`, `PF_W` and `PF_X`.
@@ -16,25 +50,37 @@ pub(super) struct Segment {
     pub(super) align: u64,
 }
 
-/// Little-endian fields, each given as its size and value.
-pub(super) fn fields(fields: &[(usize, u64)]) -> Vec<u8> {
-    fields.iter().flat_map(|(size, value)| value.to_le_bytes().into_iter().take(*size)).collect()
-}
-
 /// The size of the [`headers`] for this many segments.
 pub(super) fn headers_len(segments: usize) -> u64 {
-    HEADER_BYTES + segments as u64 * SEGMENT_HEADER_BYTES
+    (size_of::<FileHeader>() + segments * size_of::<SegmentHeader>()) as u64
 }
 
 /// The start of a file for x86-64 without sections: its header, and then those of its segments.
 pub(super) fn headers(file_kind: u16, segments: &[Segment]) -> Vec<u8> {
-    let mut bytes = b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0".to_vec();
-    bytes.extend(fields(&[(2, file_kind.into()), (2, libc::EM_X86_64.into()), (4, 1), (8, 0)]));
-    bytes.extend(fields(&[(8, HEADER_BYTES), (8, 0), (4, 0), (2, HEADER_BYTES)]));
-    bytes.extend(fields(&[(2, SEGMENT_HEADER_BYTES), (2, segments.len() as u64), (6, 0)]));
+    let header = FileHeader {
+        identity: *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0",
+        kind: file_kind,
+        machine: libc::EM_X86_64,
+        version: libc::EV_CURRENT,
+        segments_at: size_of::<FileHeader>() as u64,
+        header_bytes: size_of::<FileHeader>() as u16,
+        segment_header_bytes: size_of::<SegmentHeader>() as u16,
+        segments: segments.len() as u16,
+        ..FileHeader::zeroed()
+    };
+    let mut bytes = bytes_of(&header).to_vec();
     for &Segment { kind, flags, offset, address, len, align } in segments {
-        bytes.extend(fields(&[(4, kind.into()), (4, flags.into()), (8, offset), (8, address)]));
-        bytes.extend(fields(&[(8, 0), (8, len), (8, len), (8, align)]));
+        let header = SegmentHeader {
+            kind,
+            flags,
+            offset,
+            address,
+            physical_address: 0,
+            file_bytes: len,
+            memory_bytes: len,
+            align,
+        };
+        bytes.extend(bytes_of(&header));
     }
     bytes
 }
