@@ -32,7 +32,8 @@ struct Watch {
 
 impl Watch {
     fn events(&self, thread: &Thread) -> Option<u32> {
-        let (description, wanted) = (self.description.upgrade()?, self.events?);
+        let description = self.description.upgrade()?;
+        let wanted = self.events?;
         if wanted & libc::EPOLLET as u32 != 0
             && self.reported.is_some()
             && self.reported == description.edges()
@@ -62,7 +63,8 @@ impl Epoll {
             Object::Epoll(other) if other.reaches(self) => return Err(Errno::ELOOP),
             _ => {}
         }
-        let (description, mut watches) = (Rc::downgrade(target), self.0.borrow_mut());
+        let description = Rc::downgrade(target);
+        let mut watches = self.0.borrow_mut();
         watches.retain(|watch| watch.description.strong_count() > 0);
         let index =
             watches.iter().position(|watch| watch.number == number && watch.description.ptr_eq(&description));
@@ -91,7 +93,8 @@ impl Epoll {
 
     /// Reports up to `most` watches.
     pub(crate) fn take_events(&self, thread: &Thread, most: usize) -> Vec<EpollEvent> {
-        let (mut reports, mut watches) = (Vec::new(), self.0.borrow_mut());
+        let mut reports = Vec::new();
+        let mut watches = self.0.borrow_mut();
         for (index, watch) in watches.iter_mut().enumerate() {
             let Some(events) = watch.events(thread) else { continue };
             reports.push(EpollEvent { events, data: watch.data });

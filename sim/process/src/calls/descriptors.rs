@@ -62,7 +62,8 @@ impl Call<'_> {
 
     /// `dup3`, or `dup2` without flags.
     pub(super) fn duplicate_onto(&self, descriptor: Fd, target: Fd, flags: Option<Flags>) -> Reply {
-        let (description, number) = (self.description(descriptor)?, target.0);
+        let description = self.description(descriptor)?;
+        let number = target.0;
         if !(0..DESCRIPTORS_MAX).contains(&number) {
             return Err(Errno::EBADF.into());
         }

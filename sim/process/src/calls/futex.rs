@@ -107,7 +107,8 @@ impl Call<'_> {
         if self.tracee.load(Ptr::<u32>::new(key.address))? != expected {
             return Err(Errno::EAGAIN.into());
         }
-        let (queue, id) = (&self.kernel.futexes, self.thread.id);
+        let queue = &self.kernel.futexes;
+        let id = self.thread.id;
         queue.0.borrow_mut().push(Waiter { thread: Rc::clone(self.thread), key, bits });
         let woken = self.wait_alone(deadline, |_| (!queue.is_waiting(id)).then_some(0)).await;
         queue.cancel(id);

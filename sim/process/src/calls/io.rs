@@ -51,7 +51,8 @@ impl Call<'_> {
     }
 
     pub(super) fn gather(&self, vectors: &[Span]) -> nix::Result<Vec<u8>> {
-        let (mut bytes, total) = (Vec::new(), total_len(vectors));
+        let mut bytes = Vec::new();
+        let total = total_len(vectors);
         for Span { address, len } in vectors {
             bytes.append(&mut self.tracee.read(*address, (*len as usize).min(total - bytes.len()))?);
         }
@@ -71,7 +72,8 @@ impl Call<'_> {
     }
 
     pub(super) async fn read(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>) -> Reply {
-        let (description, len) = (self.description(descriptor)?, total_len(vectors));
+        let description = self.description(descriptor)?;
+        let len = total_len(vectors);
         let patience = Patience::of(!description.has(libc::O_NONBLOCK));
         let bytes = match &description.object {
             _ if description.flags.get() & libc::O_ACCMODE == libc::O_WRONLY => {
@@ -131,8 +133,8 @@ impl Call<'_> {
             Object::File(file) => self.write_file(&description, file, self.gather(vectors)?, offset).await,
             _ if offset.is_some() => Err(Errno::ESPIPE.into()),
             Object::Writer(pipe) => {
-                let (bytes, patience) =
-                    (self.gather(vectors)?, Patience::of(!description.has(libc::O_NONBLOCK)));
+                let bytes = self.gather(vectors)?;
+                let patience = Patience::of(!description.has(libc::O_NONBLOCK));
                 self.write_stream(&bytes, patience, true, &|rest| pipe.write(rest)).await
             }
             Object::Socket(_) => self.send_to(descriptor, vectors, Flags::NONE, Span::NULL).await,

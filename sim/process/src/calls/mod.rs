@@ -199,8 +199,8 @@ impl Call<'_> {
         deadline: Option<u64>,
         mut ready: impl FnMut(&std::task::Waker) -> Option<T>,
     ) -> Result<Option<T>, Exception> {
-        let (mut timer, mut has_slept) =
-            (pin!(deadline.map(|deadline| self.kernel.sleep_until(deadline))), false);
+        let mut timer = pin!(deadline.map(|deadline| self.kernel.sleep_until(deadline)));
+        let mut has_slept = false;
         let value = poll_fn(|context| {
             if let Some(value) = ready(context.waker()) {
                 return Poll::Ready(Ok(Some(value)));

@@ -172,7 +172,8 @@ impl Call<'_> {
     }
 
     pub(super) async fn access(&self, path: PathAt, wanted: Mode) -> Reply {
-        let (path, wanted) = (self.path(path)?, wanted.0 & 7);
+        let path = self.path(path)?;
+        let wanted = wanted.0 & 7;
         let metadata = self.kernel.files.metadata(&path, true, self.thread).await?;
         match self.kernel.files.place(&path) {
             Place::Host(_) if wanted & libc::W_OK as u32 != 0 => Err(Errno::EROFS.into()),
@@ -188,7 +189,8 @@ impl Call<'_> {
     }
 
     pub(super) async fn make_directory(&self, path: PathAt) -> Reply {
-        let (path, files) = (self.path(path)?, &self.kernel.files);
+        let path = self.path(path)?;
+        let files = &self.kernel.files;
         // `mkdir -p` passes through folders of the host, and expects this error there.
         if files.metadata(&path, false, self.thread).await.is_ok() {
             return Err(Errno::EEXIST.into());
@@ -205,8 +207,8 @@ impl Call<'_> {
 
     /// The one volume of two paths, and both within it.
     fn on_one_volume<'a>(&'a self, paths: &'a [String; 2]) -> nix::Result<(&'a Volume, [String; 2])> {
-        let ((volume, from), (other, to)) =
-            (self.kernel.files.writable(&paths[0])?, self.kernel.files.writable(&paths[1])?);
+        let (volume, from) = self.kernel.files.writable(&paths[0])?;
+        let (other, to) = self.kernel.files.writable(&paths[1])?;
         if std::ptr::eq(volume, other) { Ok((volume, [from, to])) } else { Err(Errno::EXDEV) }
     }
 

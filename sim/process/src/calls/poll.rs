@@ -55,7 +55,8 @@ impl Call<'_> {
         descriptor: Fd,
         event: Ptr<EpollEvent>,
     ) -> Reply {
-        let (description, target) = (self.description(epoll)?, self.description(descriptor)?);
+        let description = self.description(epoll)?;
+        let target = self.description(descriptor)?;
         let Object::Epoll(epoll) = &description.object else { return Err(Errno::EINVAL.into()) };
         let event =
             if operation == libc::EPOLL_CTL_DEL { EpollEvent::zeroed() } else { self.tracee.load(event)? };
@@ -113,7 +114,8 @@ impl Call<'_> {
         const EVENTS: [i16; 3] =
             [libc::POLLIN | libc::POLLHUP | libc::POLLERR, libc::POLLOUT | libc::POLLERR, libc::POLLPRI];
         let count = usize::try_from(count.min(DESCRIPTORS_MAX)).map_err(|_| Errno::EINVAL)?;
-        let (len, mut wanted) = (count.div_ceil(64) * 8, Vec::new());
+        let len = count.div_ceil(64) * 8;
+        let mut wanted = Vec::new();
         for (set, address) in sets.into_iter().enumerate().filter(|(_, address)| !address.is_null()) {
             let bits = self.tracee.load_all(address, len)?;
             wanted.extend(

@@ -42,8 +42,9 @@ impl Call<'_> {
         }
         let arguments =
             [flags.register(), stack.address, parent_word.address, child_word.address, tls.address, 0];
-        let (tracee, id, parent) =
-            (self.tracee.clone_thread(arguments)?, kernel.next_id(), &self.thread.process);
+        let tracee = self.tracee.clone_thread(arguments)?;
+        let id = kernel.next_id();
+        let parent = &self.thread.process;
         let process = match flags.has(libc::CLONE_THREAD) {
             true => Rc::clone(parent),
             false => Rc::new(Process::new(id, parent.id, parent.state.borrow().clone())),
@@ -77,7 +78,9 @@ impl Call<'_> {
         arguments: Ptr<Ptr<u8>>,
         environment: Ptr<Ptr<u8>>,
     ) -> Reply {
-        let (kernel, process, mut path) = (self.kernel, &self.thread.process, self.path(path)?);
+        let kernel = self.kernel;
+        let process = &self.thread.process;
+        let mut path = self.path(path)?;
         kernel.files.metadata(&path, true, self.thread).await?;
         match kernel.files.place(&path) {
             Place::Host(_) => {}
@@ -108,7 +111,8 @@ impl Call<'_> {
     }
 
     pub(super) async fn exit_thread(&self, status: i32) -> Reply {
-        let (kernel, thread) = (self.kernel, self.thread);
+        let kernel = self.kernel;
+        let thread = self.thread;
         let others = kernel.threads_of(&thread.process).into_iter().filter(|other| other.id != thread.id);
         if others.into_iter().all(|other| other.is_zombie.get()) {
             return self.exit_process(status);

@@ -180,7 +180,8 @@ impl Call<'_> {
     }
 
     pub(super) async fn bind(&self, descriptor: Fd, name: Span) -> Reply {
-        let (socket, name) = (self.socket_of(descriptor)?, self.name(name)?);
+        let socket = self.socket_of(descriptor)?;
+        let name = self.name(name)?;
         // An empty file stands for the socket's own, so that a stale one blocks the name as it does on Linux.
         if let SocketName::Unix(path) = &name
             && path.starts_with('/')
@@ -251,7 +252,8 @@ impl Call<'_> {
     }
 
     pub(super) fn get_option(&self, descriptor: Fd, level: i32, option: i32, slot: Slot) -> Reply {
-        let (socket, key) = (self.socket_of(descriptor)?, (level, option));
+        let socket = self.socket_of(descriptor)?;
+        let key = (level, option);
         let int = |value: i32| value.to_le_bytes().to_vec();
         let value = match key {
             _ if let Some(value) = socket.options.borrow().get(&key) => {

@@ -80,8 +80,8 @@ impl Call<'_> {
         time: Ptr<Timespec>,
         remainder: Ptr<Timespec>,
     ) -> Reply {
-        let (time, is_absolute) =
-            (self.duration(time)?.ok_or(Errno::EFAULT)?, flags.has(libc::TIMER_ABSTIME));
+        let time = self.duration(time)?.ok_or(Errno::EFAULT)?;
+        let is_absolute = flags.has(libc::TIMER_ABSTIME);
         let deadline = if is_absolute { self.deadline_at(clock, time) } else { self.kernel.now() + time };
         let is_nap = !is_absolute && time <= SLACK;
         let naps =
@@ -146,8 +146,9 @@ impl Call<'_> {
         schedule: fn(&T) -> &Cell<Schedule>,
         fire: impl Fn(&T, u64) + 'static,
     ) {
-        let (kernel, mut expected, owner) =
-            (Rc::clone(self.kernel), schedule(owner).get(), Rc::downgrade(owner));
+        let kernel = Rc::clone(self.kernel);
+        let mut expected = schedule(owner).get();
+        let owner = Rc::downgrade(owner);
         drop(program::spawn(async move {
             while let Some((due, period)) = expected {
                 kernel.sleep_until(due).await;
@@ -164,7 +165,8 @@ impl Call<'_> {
     }
 
     fn set_alarm(&self, schedule: Schedule) -> Schedule {
-        let (kernel, process) = (Rc::clone(self.kernel), &self.thread.process);
+        let kernel = Rc::clone(self.kernel);
+        let process = &self.thread.process;
         let before = process.alarm.replace(schedule);
         let signal = Signal::new(libc::SIGALRM, libc::SI_KERNEL, 0);
         self.run_timer(process, |process| &process.alarm, move |process, _| kernel.signal(process, signal));
@@ -172,7 +174,8 @@ impl Call<'_> {
     }
 
     pub(super) fn alarm(&self, seconds: u32) -> Reply {
-        let (seconds, now) = (u64::from(seconds), self.kernel.now());
+        let seconds = u64::from(seconds);
+        let now = self.kernel.now();
         let before = self.set_alarm((seconds > 0).then_some((now + seconds * SECOND, 0)));
         Ok(before.map_or(0, |(due, _)| ((due.saturating_sub(now) + SECOND / 2) / SECOND).max(1)))
     }
@@ -208,7 +211,8 @@ impl Call<'_> {
             0 => self.kernel.now() + value,
             _ => self.deadline_at(Clock(timer.clock), value),
         })?;
-        let (before, changes) = (timer.due.replace(schedule), self.kernel.changes.clone());
+        let before = timer.due.replace(schedule);
+        let changes = self.kernel.changes.clone();
         timer.expirations.value.set(0);
         self.run_timer(
             timer,

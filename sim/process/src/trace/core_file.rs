@@ -28,7 +28,8 @@ pub(super) struct Mapping {
 impl Mapping {
     pub(super) fn parse(line: &str) -> Option<Self> {
         let mut fields = line.split(' ');
-        let ((start, end), rights) = (fields.next()?.split_once('-')?, fields.next()?);
+        let (start, end) = fields.next()?.split_once('-')?;
+        let rights = fields.next()?;
         let addresses = u64::from_str_radix(start, 16).ok()?..u64::from_str_radix(end, 16).ok()?;
         let flag = |letter, flag| if rights.contains(letter) { flag } else { 0 };
         let flags = libc::PF_R | flag('w', libc::PF_W) | flag('x', libc::PF_X);
@@ -91,11 +92,13 @@ pub(crate) fn write(file: &File, threads: &[(i32, &Tracee)]) -> io::Result<()> {
     let auxiliary = note(libc::NT_AUXV, &fs::read(first.proc_entry("auxv"))?);
     let notes = Vec::from_iter(statuses.chain([auxiliary]).flatten());
 
-    let (offset, len) = (elf::headers_len(1 + mappings.len()), notes.len() as u64);
+    let offset = elf::headers_len(1 + mappings.len());
+    let len = notes.len() as u64;
     let mut segments = vec![Segment { kind: libc::PT_NOTE, flags: 0, offset, address: 0, len, align: 4 }];
     let mut offset = (offset + len).next_multiple_of(PAGE_BYTES);
     for Mapping { addresses, flags } in mappings {
-        let (address, len) = (addresses.start, copy(first, addresses, file, offset)?);
+        let address = addresses.start;
+        let len = copy(first, addresses, file, offset)?;
         segments.push(Segment { kind: libc::PT_LOAD, flags, offset, address, len, align: PAGE_BYTES });
         offset += len;
     }

@@ -15,9 +15,11 @@ pub(super) fn emulate(code: &[u8], registers: &mut user_regs_struct, page: &Shar
     match code {
         [0x0f, 0x31, ..] | [0x0f, 0x01, 0xf9] => {
             let cycles = page.tick().wrapping_mul(CYCLES_PER_NANO);
-            (registers.rax, registers.rdx) = (cycles & 0xffff_ffff, cycles >> 32);
+            registers.rax = cycles & 0xffff_ffff;
+            registers.rdx = cycles >> 32;
             if code[1] == 0x01 {
-                (registers.rcx, registers.rip) = (0, registers.rip + 1);
+                registers.rcx = 0;
+                registers.rip += 1;
             }
         }
         [0x0f, 0xa2, ..] => {

@@ -30,11 +30,13 @@ impl CorePin {
     }
 
     fn new() -> io::Result<Self> {
-        let (before, current) = (sched_getaffinity(Pid::from_raw(0))?, sched_getcpu()?);
+        let before = sched_getaffinity(Pid::from_raw(0))?;
+        let current = sched_getcpu()?;
         let mut allowed =
             Vec::from_iter((0..CpuSet::count()).filter(|core| before.is_set(*core) == Ok(true)));
         allowed.sort_by_key(|core| *core != current);
-        let ((core, seat), mut only) = (take_seat("seedbed-core", &allowed)?, CpuSet::new());
+        let (core, seat) = take_seat("seedbed-core", &allowed)?;
+        let mut only = CpuSet::new();
         only.set(core)?;
         sched_setaffinity(Pid::from_raw(0), &only)?;
         Ok(Self { before, _seat: seat })

@@ -64,7 +64,8 @@ impl Tracee {
     }
 
     fn turn(&self) -> nix::Result<Turn> {
-        let (start, mut turn) = (self.general_registers()?, Vec::new());
+        let start = self.general_registers()?;
+        let mut turn = Vec::new();
         while turn.len() < TURN_MAX {
             if let Some(stop) = self.run_until(Until::Instruction, 0)? {
                 return Ok(Turn::Stopped(stop));
@@ -88,8 +89,8 @@ impl Tracee {
 
     /// A hash of the floating-point registers and of all writable memory.
     fn other_state(&self) -> nix::Result<u64> {
-        let (mut hash, floats) =
-            (DefaultHasher::new(), ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread)?);
+        let mut hash = DefaultHasher::new();
+        let floats = ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread)?;
         floats.st_space.iter().chain(&floats.xmm_space).for_each(|word| hash.write_u32(*word));
         let maps = fs::read_to_string(self.proc_entry("maps")).map_err(|_| Errno::ESRCH)?;
         for Mapping { addresses, .. } in

@@ -178,8 +178,8 @@ impl Tracee {
             (0, VDSO_AT, libc::PROT_WRITE, libc::MAP_SHARED),
             (VDSO_AT, vdso::BYTES, libc::PROT_WRITE | libc::PROT_EXEC, libc::MAP_PRIVATE),
         ] {
-            let (protection, flags) =
-                ((libc::PROT_READ | protection) as u64, (sharing | libc::MAP_FIXED) as u64);
+            let protection = (libc::PROT_READ | protection) as u64;
+            let flags = (sharing | libc::MAP_FIXED) as u64;
             self.call(Sysno::mmap, [PAGE_ADDRESS + offset, len, protection, flags, file, offset])?;
         }
         self.call(Sysno::close, [file, 0, 0, 0, 0, 0]).map(drop)

@@ -96,7 +96,8 @@ pub(super) fn set_signal_record(thread: Pid, record: &SignalRecord) -> nix::Resu
 pub(super) fn start_traced(command: &mut Command) {
     let prepare = || {
         let limit = |bytes| libc::rlimit { rlim_cur: bytes, rlim_max: bytes };
-        let (stack, core) = (limit(STACK_BYTES), limit(0));
+        let stack = limit(STACK_BYTES);
+        let core = limit(0);
         // SAFETY: the only pointers are to the two limits, which outlive the calls.
         let has_failed = unsafe {
             libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as usize) < 0

@@ -86,14 +86,16 @@ impl Tracee {
         let mut deliver = fault;
         loop {
             let status = self.step(until, std::mem::take(&mut deliver))?;
-            let (signal, mut now) = (libc::WSTOPSIG(status), ptrace::getregs(self.thread)?);
+            let signal = libc::WSTOPSIG(status);
+            let mut now = ptrace::getregs(self.thread)?;
             if status >> 16 == libc::PTRACE_EVENT_SECCOMP {
                 self.registers.set(now);
                 self.is_at_entry.set(true);
                 let arguments = [now.rdi, now.rsi, now.rdx, now.r10, now.r8, now.r9];
                 return Ok(Some(Stop::Call { number: now.orig_rax, arguments }));
             }
-            let (code, sent) = (ptrace::getsiginfo(self.thread)?.si_code, *self.sent_signal.borrow());
+            let code = ptrace::getsiginfo(self.thread)?.si_code;
+            let sent = *self.sent_signal.borrow();
             match signal {
                 libc::SIGSTOP if until == Until::Event => return Ok(Some(Stop::Watchdog(now.rip))),
                 // The instruction `int3` gives `SI_KERNEL`, and a single step does not.
@@ -138,14 +140,17 @@ impl Tracee {
 
     /// Sets the registers for an injected call. Returns how many stops at calls it takes.
     fn aim(&self, number: Sysno, arguments: [u64; 6]) -> nix::Result<u8> {
-        let (mut call, number) = (self.registers.get(), number.id() as u64);
+        let mut call = self.registers.get();
+        let number = number.id() as u64;
         [call.rdi, call.rsi, call.rdx, call.r10, call.r8, call.r9] = arguments;
         let stops = if self.is_at_entry.replace(false) {
             call.orig_rax = number;
             1
         } else {
             // The thread executes its last `syscall` instruction again.
-            (call.orig_rax, call.rax, call.rip) = (NO_CALL, number, call.rip - SYSCALL_BYTES);
+            call.orig_rax = NO_CALL;
+            call.rax = number;
+            call.rip -= SYSCALL_BYTES;
             2
         };
         ptrace::setregs(self.thread, call).map(|()| stops)
@@ -205,7 +210,8 @@ impl Tracee {
 
     /// Reads up to the first byte that is not mapped.
     pub(crate) fn read_some(&self, address: u64, len: usize) -> Vec<u8> {
-        let (mut bytes, remote) = (vec![0; len], [RemoteIoVec { base: address as usize, len }]);
+        let mut bytes = vec![0; len];
+        let remote = [RemoteIoVec { base: address as usize, len }];
         let read = process_vm_readv(self.thread, &mut [IoSliceMut::new(&mut bytes)], &remote);
         bytes.truncate(read.unwrap_or(0));
         bytes
