@@ -3,9 +3,6 @@
 //! A *guest* is a real process under `ptrace`. A seccomp filter stops it at each system call, and this crate answers the
 //! call. The real kernel keeps only the guest's memory, threads and signal frames. A guest holds no real socket or file.
 //!
-//! Each guest thread is a task of its [machine](program::Node). The task resumes the thread until its next call, and
-//! then awaits the answer in simulated time. So one thread runs at a time, and the seed decides which.
-//!
 //! | A guest uses | and gets |
 //! |---|---|
 //! | `/data` | the node's simulated disk |
@@ -16,6 +13,23 @@
 //! | clocks, `RDTSC`, random bytes | the machine's clocks and the seed |
 //!
 //! This is no sandbox for hostile programs.
+//!
+//! # The path of a system call
+//!
+//! ```text
+//! Linux::spawn → seccomp stop → calls/table.rs → a handler → program::net, SimFs or the clock
+//! ```
+//!
+//! Each guest thread is a task of its [machine](program::Node). So one thread runs at a time, and the seed decides which.
+//!
+//! 1. The task resumes the thread until its next call (`thread.rs`). Only a *native* call, such as `brk`, passes without a stop.
+//! 2. The call's row in `calls/table.rs` gives the types of its arguments, its effects on the disk, and its handler.
+//! 3. The task [announces](Observation::Intends) the effects for which a fault can wait. About a microsecond then passes, so
+//!    the fault strikes before the call.
+//! 4. The handler answers in simulated time. Other threads run while it waits.
+//! 5. The result goes into the digest, the trace and the thread's registers.
+//!
+//! A crash drops the machine's tasks, which kills its guests.
 //!
 //! Reading order: `command.rs`, `thread.rs`, `calls/table.rs`, then `trace/` for the mechanism and `files/` for paths.
 //! Structures and error numbers are those of Linux 6.1 and its manual pages, section 2.
