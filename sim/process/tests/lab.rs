@@ -30,6 +30,8 @@ pub(crate) struct Transcript {
     pub(crate) exit: Option<Exit>,
     pub(crate) excess: Option<Excess>,
     pub(crate) unsupported: Vec<String>,
+    /// The announced calls, each as its kind and its path.
+    pub(crate) announced: Vec<String>,
     pub(crate) start_error: Option<String>,
 }
 
@@ -81,10 +83,12 @@ impl Lab {
         let poll_slack = self.poll_slack;
         machine.run(async move {
             let observed = Rc::clone(&shared);
-            let observer = Rc::new(move |observation: Observation<'_>| {
-                if let Observation::UnsupportedCall(name) = observation {
-                    observed.borrow_mut().unsupported.push(name.to_owned());
+            let observer = Rc::new(move |observation: Observation<'_>| match observation {
+                Observation::UnsupportedCall(name) => observed.borrow_mut().unsupported.push(name.to_owned()),
+                Observation::Intends { call, path, .. } => {
+                    observed.borrow_mut().announced.push(format!("{} {path}", call.name()))
                 }
+                _ => {}
             });
             let linux = Rc::new(Linux::boot(observer, mapped).expect("the host should have memory"));
             linux.set_poll_slack(poll_slack);

@@ -5,4 +5,5 @@
 mod conformance;
 mod guards;
 mod lab;
+mod table;
 mod world;
