@@ -1,4 +1,4 @@
-//! The seccomp filter. It stops a guest at each call that the [table](super::table) does not make native.
+//! The seccomp filter. It stops a guest at each call that the [table] does not make native.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

@@ -1,4 +1,4 @@
-//! The files that guests see. A path lies on a [volume](volume), is [made up](synthetic), or belongs to the host.
+//! The files that guests see. A path lies on a [volume], is [made up](synthetic), or belongs to the host.
 //!
 //! *Not modelled on volumes:* symbolic links, owners, modes, counts of links, and running a program that lies there.
 
