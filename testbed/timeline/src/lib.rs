@@ -6,6 +6,7 @@
 //! Recording does not affect a run. It also formats little: a [`Text`] holds the message itself.
 
 mod blame;
+mod check;
 mod event;
 mod history;
 mod holding;
@@ -24,6 +25,7 @@ use std::rc::Rc;
 use contract::{Address, ClientId, GroupId, NodeId, Time};
 
 pub use crate::blame::Blame;
+pub use crate::check::FindingKind;
 pub use crate::event::{Band, Event, Operation, Outcome, Text, What};
 pub use crate::holding::{Holding, Lasting, Terms};
 pub use crate::note::{Content, Detail, FileChange, Layout, Note};
@@ -99,6 +101,11 @@ impl Timeline {
     /// Creates an empty timeline.
     pub fn new(protocol: &str, nodes: u16, keep: Keep) -> Self {
         Self { protocol: protocol.to_owned(), nodes, keep, ..Self::default() }
+    }
+
+    /// Which events it keeps.
+    pub fn keep(&self) -> Keep {
+        self.keep
     }
 
     /// Whether it keeps any events.

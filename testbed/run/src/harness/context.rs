@@ -12,7 +12,7 @@ use timeline::Recorder;
 use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
-use crate::report::{GuestReport, Report};
+use crate::report::{Ending, GuestReport, Report};
 use crate::watch::coverage::Coverage;
 
 /// Takes the lines of a trace.
@@ -57,7 +57,9 @@ impl RunContext {
 /// The fields of [`Report`] are fixed, because programs may construct one. A new result of a run becomes a field here.
 #[non_exhaustive]
 pub struct RunResult {
-    /// The verdict and the measurements.
+    /// How the run ended.
+    pub ending: Ending,
+    /// The measurements, and the verdict that derives from the ending.
     pub report: Report,
     /// The measures after the warm-up.
     pub measurements: Measurements,
@@ -84,6 +86,6 @@ impl RunResult {
     /// # Errors
     /// If commands have passed one of their limits.
     pub fn finished(self) -> Result<Self, Unfinished> {
-        self.guests.as_ref().and_then(|guests| guests.unfinished).map_or(Ok(self), Err)
+        if let Ending::Limit(unfinished) = self.ending { Err(unfinished) } else { Ok(self) }
     }
 }

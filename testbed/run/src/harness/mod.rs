@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use contract::{Address, GroupId, LogShape, NodeId, Replica, Time, WireSize};
 use sim::{Event, World, WorldConfig};
-use timeline::{Blame, Recorder};
+use timeline::Recorder;
 
 use self::context::{RunContext, RunResult};
 use self::expectations::MetricSnapshots;
@@ -29,7 +29,7 @@ use crate::observe;
 use crate::report::limit::{self, Ask, Exceeded, Unfinished};
 use crate::report::measurements::Measurements;
 use crate::report::panics;
-use crate::report::{Finding, Latency, Report, Verdict};
+use crate::report::{Ending, Latency, Report, Violation};
 use crate::spec::RunSpec;
 use crate::watch::coverage::Coverage;
 use crate::watch::{Alert, Surroundings, Watch};
@@ -61,6 +61,7 @@ pub struct Harness<M> {
     pub(crate) recorder: Recorder,
     pub(crate) coverage: Coverage,
     pub(crate) judge: HistoryCheck,
+    pub(crate) review: Option<Review>,
     pub(crate) is_traced: bool,
     keep_disks: bool,
     reached: Rc<Cell<Time>>,
@@ -70,15 +71,23 @@ pub struct Harness<M> {
     loaded: Option<Sample>,
 }
 
+/// Completes the ending of a run that stopped at this time, with the facts that only one kind of system has.
+type Review = Box<dyn FnOnce(Ending, &Records, Time) -> Ending>;
+
 /// The reason why a run ended before its time.
 enum EarlyStopReason {
-    Finding(Finding),
-    /// The budget of events ran out. The text says so.
-    Budget(String),
+    /// The outcome is certain.
+    Ending(Ending),
     /// A limit of the real machine was reached.
     Limit(Exceeded),
     /// The cluster answers again, and a search needs no more of the run.
     Recovered,
+}
+
+impl From<Violation> for EarlyStopReason {
+    fn from(violation: Violation) -> Self {
+        Self::Ending(Ending::Violation(violation))
+    }
 }
 
 impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
@@ -126,6 +135,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             recorder,
             coverage,
             judge,
+            review: None,
             is_traced,
             keep_disks,
             reached,
@@ -203,7 +213,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let mut last_verdict = None;
         let end = panics::catch(|| {
             let end = self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded);
-            last_verdict = end.is_none().then(|| system.last_verdict()).flatten();
+            last_verdict = end.is_none().then(|| system.last_verdict()).flatten().map(Ending::from);
             end
         });
         self.coverage.set_clock(None);
@@ -215,18 +225,17 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             Err(_) => Some("An assertion fails"),
         };
         observe::end(&self.recorder, self.world.now(), last_line);
-        let end = end.unwrap_or_else(|panic| Some(EarlyStopReason::Finding(system.finding_of_panic(&panic))));
-        let verdict = match end {
+        let end = end.unwrap_or_else(|panic| Some(Violation::from(system.finding_of_panic(&panic)).into()));
+        let ending = match end {
             Some(EarlyStopReason::Limit(limit)) => {
                 system.close();
                 return Err(Unfinished::during(limit, self.world.now()));
             }
-            Some(EarlyStopReason::Finding(finding)) => Some(Verdict::Violation(finding)),
-            Some(EarlyStopReason::Budget(what)) => Some(Verdict::Inconclusive { what }),
+            Some(EarlyStopReason::Ending(ending)) => Some(ending),
             Some(EarlyStopReason::Recovered) => None,
             None if system.owes_progress() => {
                 liveness::finding(&self.spec, &self.world, &self.records.borrow(), &system)
-                    .map(Verdict::Violation)
+                    .map(|finding| Ending::Violation(finding.into()))
             }
             None => {
                 // This system does not guarantee liveness, so do not require the final read of all keys to finish.
@@ -234,7 +243,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 None
             }
         };
-        self.finish(system, nemesis, &expectations, (verdict, last_verdict), exceeded)
+        self.finish(system, nemesis, &expectations, (ending, last_verdict), exceeded)
     }
 
     fn simulate<S: SystemUnderTest<Message = M>>(
@@ -299,15 +308,16 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 },
                 event => system.deliver(event),
             }
-            if let Some(finding) =
-                system.finding().or_else(|| judge.check_new_events(&mut records.borrow_mut()))
-            {
-                return Some(EarlyStopReason::Finding(finding));
+            if let Some(ending) = system.ending() {
+                return Some(EarlyStopReason::Ending(ending));
+            }
+            if let Some(violation) = judge.check_new_events(&mut records.borrow_mut()) {
+                return Some(violation.into());
             }
             if let Some((node, stop)) = nemesis.unexplained() {
                 observe::prompt(recorder, world.now(), *node, || "stops by itself".to_owned());
                 let message = format!("{node} stopped by itself: {}", stop.why);
-                return Some(EarlyStopReason::Finding(Finding::of_run("node-stopped", message, Vec::new())));
+                return Some(Violation::new("node-stopped", message).with_nodes([*node]).into());
             }
             events += 1;
             if limit::is_due(events) || system.has_slow_events() {
@@ -331,22 +341,22 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             }
             if events > spec.events {
                 let what = format!("the budget of {} events ended at {}", spec.events, world.now());
-                return Some(EarlyStopReason::Budget(what));
+                return Some(EarlyStopReason::Ending(Ending::Undecided(what)));
             }
         }
     }
 
-    /// Checks the history and the expectations, unless `verdict` has settled the run, and builds the report. The system's
+    /// Checks the history and the expectations, unless `ending` has settled the run, and builds the report. The system's
     /// `last_verdict` counts only if all other checks pass.
     fn finish<S: SystemUnderTest<Message = M>>(
         self,
         mut system: S,
         nemesis: Nemesis,
         expectations: &MetricSnapshots,
-        (verdict, last_verdict): (Option<Verdict>, Option<Verdict>),
+        (ending, last_verdict): (Option<Ending>, Option<Ending>),
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
-        let Self { spec, world, records, recorder, judge, keep_disks, warm, mut loaded, .. } = self;
+        let Self { spec, world, records, recorder, judge, review, keep_disks, warm, mut loaded, .. } = self;
         let records = &mut *records.borrow_mut();
         let mut last = sample(&spec, &world, records, &system);
         system.close();
@@ -363,26 +373,32 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             .collect();
         // Drop the simulated nodes and disks first, because the history check can use a lot of memory.
         drop((system, nemesis, world));
-        let checked = judge.finish(verdict, records, &order, exceeded);
+        let checked = judge.finish(ending, records, &order, exceeded);
         let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
         // Only the check of the history knows this count.
         for sample in loaded.iter_mut().chain([&mut last]) {
             sample.transactions.write_skews = records.counts.write_skews;
         }
-        let mut verdict = match (checked, expectations.unmet(&spec, &records.timings, &last)) {
-            (Verdict::Ok, Some(finding)) => Verdict::Violation(finding),
-            (Verdict::Ok, None) => last_verdict.unwrap_or(Verdict::Ok),
-            (verdict, _) => verdict,
+        let mut ending = match (checked, expectations.unmet(&spec, &records.timings, &last)) {
+            (Ending::Passed, Some(finding)) => Ending::Violation(finding.into()),
+            (Ending::Passed, None) => last_verdict.unwrap_or(Ending::Passed),
+            (ending, _) => ending,
         };
-        if let Verdict::Violation(finding) = &mut verdict {
-            finding.evidence.extend(lost_writes);
-            recorder.with(|timeline| timeline.blame(Blame::of_law(&finding.check, &finding.message)));
+        if let Some(review) = review {
+            ending = review(ending, records, simulated);
+        }
+        if let Ending::Violation(violation) = &mut ending {
+            violation.evidence.extend(lost_writes);
+            recorder.with(|timeline| timeline.blame(violation.blame()));
+        } else {
+            // A monitor may have marked a consequence of bad input or of a limit.
+            recorder.with(|timeline| timeline.blame = None);
         }
         let report = Report {
             scenario: spec.scenario.clone(),
             seed: spec.seed,
             bug: spec.bugs.0,
-            verdict,
+            verdict: ending.clone().into(),
             digest,
             simulated,
             world: last.world,
@@ -403,6 +419,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let measurements =
             Measurements { spec, log, from: warm.filter(|it| it.at <= until.at).unwrap_or(until), until };
         Ok(RunResult {
+            ending,
             report,
             measurements,
             history,

@@ -10,7 +10,7 @@ use crate::history::records::Records;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Nemesis};
 use crate::report::panics::Caught;
-use crate::report::{Finding, Fired, Verdict};
+use crate::report::{Ending, Finding, Fired, Verdict};
 
 /// The nodes and clients of a run.
 ///
@@ -46,6 +46,12 @@ pub trait SystemUnderTest: FaultTarget {
     /// The first violation that the system has observed. It is polled after every event, and ends the run.
     fn finding(&self) -> Option<Finding> {
         None
+    }
+
+    /// The reason why the run must end now. It succeeds [`finding`](Self::finding), which it returns by default.
+    #[inline]
+    fn ending(&self) -> Option<Ending> {
+        self.finding().map(|finding| Ending::Violation(finding.into()))
     }
 
     /// The verdict of the system's own checks at the planned end, unless they pass.

@@ -11,14 +11,14 @@ use checker::isolation::{Anomaly, AnomalyKind, Level, Transaction, lists, regist
 use checker::models::Kv;
 use checker::stream::Stream;
 use checker::weak::{WeakError, judge_weak};
-use checker::{Budget, Consistency, Malformed, Options, Spec, Violation, judge_kv_while, judge_while};
+use checker::{Budget, Consistency, Malformed, Options, Spec, judge_kv_while, judge_while};
 use contract::kv::{Op, Ret};
 use contract::{History, OpId, Time};
 use timeline::{Blame, Recorder};
 
 use crate::history::records::{Records, TransactionHistory};
 use crate::report::limit::{Ask, Exceeded};
-use crate::report::{Finding, Verdict};
+use crate::report::{Ending, Violation};
 use crate::spec::RunSpec;
 
 /// Checks the history of one run.
@@ -36,8 +36,7 @@ pub(crate) enum HistoryCheck {
 }
 
 /// Checks a history that the closure owns.
-pub(crate) type HistoryCheckFn =
-    Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Verdict, Exceeded>>;
+pub(crate) type HistoryCheckFn = Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Ending, Exceeded>>;
 
 /// Creates the check for a history of operations on an object whose first state is `initial`.
 pub(crate) fn model_check<S: Spec + 'static>(
@@ -80,11 +79,11 @@ impl HistoryCheck {
 
     /// Consumes the newly recorded events. Returns a finding if they show a violation.
     #[inline]
-    pub(crate) fn check_new_events(&mut self, records: &mut Records) -> Option<Finding> {
+    pub(crate) fn check_new_events(&mut self, records: &mut Records) -> Option<Violation> {
         match self {
             Self::Streaming(judge) => judge.check_new_events(records),
             Self::Whole(_) | Self::Weak(..) | Self::Model(..) => None,
-            Self::Transactions(_) => records.finding.take(),
+            Self::Transactions(_) => records.finding.take().map(Violation::from),
         }
     }
 
@@ -92,12 +91,12 @@ impl HistoryCheck {
     /// at the linearization.
     pub(crate) fn finish(
         mut self,
-        ended: Option<Verdict>,
+        ended: Option<Ending>,
         records: &mut Records,
         order: &[OpId],
         exceeded: &mut Ask<'_>,
-    ) -> Result<Verdict, Exceeded> {
-        let ended = ended.or_else(|| self.check_new_events(records).map(Verdict::Violation));
+    ) -> Result<Ending, Exceeded> {
+        let ended = ended.or_else(|| self.check_new_events(records).map(Ending::Violation));
         if let Self::Streaming(judge) = &mut self
             && let Some(kept) = judge.kept.take()
         {
@@ -133,7 +132,7 @@ fn linearizable(
     recorder: &Recorder,
     exceeded: &mut Ask<'_>,
     check: impl FnOnce(&mut dyn FnMut() -> bool) -> Result<Option<checker::Verdict>, Malformed>,
-) -> Result<Verdict, Exceeded> {
+) -> Result<Ending, Exceeded> {
     let mut limit = None;
     let judged = check(&mut || {
         limit = exceeded();
@@ -145,29 +144,26 @@ fn linearizable(
         .ok_or_else(|| limit.expect("the checker stopped early, but no limit was exceeded"))
 }
 
-fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Verdict {
+fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Ending {
     match verdict {
-        checker::Verdict::Ok => Verdict::Ok,
-        checker::Verdict::Violation(violation) => Verdict::Violation(violation_finding(&violation, recorder)),
-        checker::Verdict::Unknown(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
+        checker::Verdict::Ok => Ending::Passed,
+        checker::Verdict::Violation(violation) => Ending::Violation(violation_finding(&violation, recorder)),
+        checker::Verdict::Unknown(exhausted) => Ending::Undecided(exhausted.to_string()),
     }
 }
 
-fn weak_verdict(judged: Result<checker::Verdict, WeakError>, recorder: &Recorder) -> Verdict {
-    judged.map_or_else(
-        |error| Verdict::Inconclusive { what: error.to_string() },
-        |judged| verdict(judged, recorder),
-    )
+fn weak_verdict(judged: Result<checker::Verdict, WeakError>, recorder: &Recorder) -> Ending {
+    judged.map_or_else(|error| Ending::Undecided(error.to_string()), |judged| verdict(judged, recorder))
 }
 
-pub(crate) fn violation_finding(violation: &Violation, recorder: &Recorder) -> Finding {
+pub(crate) fn violation_finding(violation: &checker::Violation, recorder: &Recorder) -> Violation {
     recorder.with(|timeline| timeline.blame(Blame::of_violation(violation)));
-    Finding {
-        check: violation.check.clone(),
-        message: violation.to_string(),
-        signature: violation.signature(),
-        evidence: violation.window.clone(),
-    }
+    let mut found =
+        Violation::new(&violation.check, violation.to_string()).with_evidence(violation.window.clone());
+    found.signature = violation.signature();
+    let witnesses = violation.core.iter().chain(&violation.reason.named);
+    found.subjects.operations = witnesses.copied().chain([violation.failing]).collect();
+    found
 }
 
 /// Checks operations during the run.
@@ -186,7 +182,7 @@ impl StreamingCheck {
         Self { stream, kept: keep.then(Vec::new) }
     }
 
-    fn check_new_events(&mut self, records: &mut Records) -> Option<Finding> {
+    fn check_new_events(&mut self, records: &mut Records) -> Option<Violation> {
         if records.history.events().is_empty() {
             return None;
         }
@@ -207,10 +203,10 @@ impl StreamingCheck {
 }
 
 /// Checks that the transactions satisfy an isolation level, and that no lock is held for ever.
-fn transactions(records: &mut Records, level: Level) -> Verdict {
+fn transactions(records: &mut Records, level: Level) -> Ending {
     if records.audit_finished == Some(false) {
         let message = "a read of all keys, begun when all faults had long ended, never did";
-        return Verdict::Violation(Finding::of_run("locks", message.to_owned(), Vec::new()));
+        return Ending::Violation(Violation::new("locks", message.to_owned()));
     }
     let TransactionHistory { lists: over_lists, registers: over_registers } = &records.transactions;
     let budget = Budget::default();
@@ -223,14 +219,14 @@ fn transactions(records: &mut Records, level: Level) -> Verdict {
     let undecided = [&lists, &registers].into_iter().find(|decision| decision.undecided.contains(&level));
     match (lists.report.first_against(level), registers.report.first_against(level)) {
         (Some(anomaly), _) => {
-            Verdict::Violation(isolation_finding(anomaly, level, over_lists, &records.recorder()))
+            Ending::Violation(isolation_finding(anomaly, level, over_lists, &records.recorder()))
         }
         (None, Some(anomaly)) => {
-            Verdict::Violation(isolation_finding(anomaly, level, over_registers, &records.recorder()))
+            Ending::Violation(isolation_finding(anomaly, level, over_registers, &records.recorder()))
         }
         (None, None) => match undecided.and_then(|decision| decision.exhausted) {
-            Some(exhausted) => Verdict::Inconclusive { what: exhausted.to_string() },
-            None => Verdict::Ok,
+            Some(exhausted) => Ending::Undecided(exhausted.to_string()),
+            None => Ending::Passed,
         },
     }
 }
@@ -240,7 +236,7 @@ fn isolation_finding<A: Debug>(
     level: Level,
     transactions: &[Transaction<A>],
     recorder: &Recorder,
-) -> Finding {
+) -> Violation {
     recorder.with(|timeline| {
         let index = |number: u32| {
             let Transaction { process, invoked, .. } = transactions[number as usize];
@@ -261,14 +257,14 @@ pub(crate) fn anomaly_finding(
     anomaly: &Anomaly,
     level: impl Display,
     line: impl Fn(u32) -> String,
-) -> Finding {
+) -> Violation {
     let sentences = anomaly.sentence.split("; ").map(str::to_owned);
     let (kind, among) = (anomaly.kind, anomaly.transactions.len());
-    Finding {
-        check: level.to_string(),
-        message: format!("{kind} among {among} transactions, which {level} forbids"),
+    let message = format!("{kind} among {among} transactions, which {level} forbids");
+    Violation {
         evidence: sentences.chain(anomaly.transactions.iter().copied().map(line)).collect(),
         signature: format!("isolation/{kind}"),
+        ..Violation::new(&level.to_string(), message)
     }
 }
 
@@ -295,12 +291,12 @@ mod tests {
         records.begin_transaction(Time(10), ClientId(1), 0, append());
         records.begin_transaction(Time(20), ClientId(2), 0, TransactionActions::Lists(Vec::new()));
         records.end_transaction(Time(30), ClientId(2), Outcome::Committed, read);
-        let Verdict::Violation(finding) = transactions(&mut records, Level::StrongSnapshotIsolation) else {
+        let Ending::Violation(finding) = transactions(&mut records, Level::StrongSnapshotIsolation) else {
             panic!("reading a value that no recorded transaction appended should be a violation");
         };
         assert_eq!(finding.signature, "isolation/garbage read");
         records.close();
-        assert_eq!(transactions(&mut records, Level::StrongSnapshotIsolation), Verdict::Ok);
+        assert_eq!(transactions(&mut records, Level::StrongSnapshotIsolation), Ending::Passed);
         let lists = &records.transactions.lists;
         let clients: Vec<_> = lists.iter().map(|transaction| transaction.process).collect();
         assert_eq!(clients, [1, 2], "transactions should be sorted by start time");

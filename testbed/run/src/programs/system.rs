@@ -20,7 +20,7 @@ use crate::harness::system::{SystemUnderTest, inject, node_taken_down};
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Stop, Wake};
 use crate::report::panics::Caught;
-use crate::report::{Finding, Fired, Verdict};
+use crate::report::{Ending, Finding, Fired, Verdict};
 use crate::spec::RunSpec;
 
 const NO_TOKIO_NET: [&str; 2] = [
@@ -30,8 +30,8 @@ const NO_TOKIO_NET: [&str; 2] = [
 
 /// The owner of real processes that stand behind the programs.
 pub(crate) trait Supervisor {
-    /// The finding that must end the run.
-    fn finding(&self) -> Option<Finding>;
+    /// See [`SystemUnderTest::ending`].
+    fn ending(&self) -> Option<Ending>;
     /// Whether a node has stopped although its disk gave no error since its start. A reboot would not help it then.
     fn stopped_on_working_disk(&self, node: NodeId) -> bool;
     /// A fault is about to take a node down.
@@ -163,8 +163,12 @@ impl SystemUnderTest for ProgramCluster {
         }
     }
 
-    fn finding(&self) -> Option<Finding> {
-        self.reports.finding().or_else(|| self.supervisor.as_ref()?.finding())
+    fn ending(&self) -> Option<Ending> {
+        match self.supervisor.as_ref().and_then(|supervisor| supervisor.ending()) {
+            // After a limit or bad input, the nodes' reports prove nothing.
+            Some(ending) if ending.violation().is_none() => Some(ending),
+            other => self.reports.finding().map(|finding| Ending::Violation(finding.into())).or(other),
+        }
     }
 
     fn last_verdict(&self) -> Option<Verdict> {

@@ -1,9 +1,11 @@
 //! The result of a run: verdict, measurements and evidence.
 
 pub mod cost;
+mod ending;
 pub mod limit;
 pub(crate) mod measurements;
 pub mod panics;
+mod subjects;
 pub mod usual;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,8 +18,11 @@ use checker::rules::{OutcomeCounts, SetStatistics};
 use contract::{Address, Bug, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
 use sim::{Digest, WorldStats};
+pub use timeline::FindingKind;
 
+pub use self::ending::{Ending, Violation};
 use self::limit::Unfinished;
+pub use self::subjects::{DataLoss, LossCause, Subjects};
 use crate::measure::counts::Seen;
 pub use crate::measure::counts::{Availability, Operations, Storage, TransactionCounts};
 use crate::spec::plan::{Action, Cause, Limits};

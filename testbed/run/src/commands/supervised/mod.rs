@@ -35,7 +35,7 @@ use self::writes::WriteLedger;
 use crate::nemesis::{CallTraps, Wake};
 use crate::programs::{self, States, Supervisor, Testbed};
 use crate::report::limit::{Ask, Exceeded, Unfinished};
-use crate::report::{Finding, GuestReport, Verdict};
+use crate::report::{Ending, Finding, GuestReport, Verdict};
 use crate::spec::{ClientProtocol, CommandSpec};
 use crate::{Harness, RunContext, RunResult, RunSpec};
 
@@ -147,11 +147,11 @@ impl CommandRun {
 }
 
 impl Supervisor for CommandRun {
-    fn finding(&self) -> Option<Finding> {
+    fn ending(&self) -> Option<Ending> {
         Some(match self.early_end.borrow().as_ref()? {
-            EarlyEnd::Finding(finding) => finding.clone(),
-            // The harness knows no other way to end a run. `run` replaces this verdict.
-            EarlyEnd::Limit(_) | EarlyEnd::BadAnswer(_) => Finding::of_monitor("supervisor", String::new()),
+            EarlyEnd::Finding(finding) => Ending::Violation(finding.clone().into()),
+            EarlyEnd::Limit(limit) => Ending::Limit(Unfinished::during(*limit, self.now())),
+            EarlyEnd::BadAnswer(why) => Ending::BadInput(why.clone()),
         })
     }
 

@@ -8,11 +8,11 @@ use checker::{Budget, Consistency};
 use timeline::{Blame, Recorder};
 
 use crate::history::judge::{anomaly_finding, violation_finding};
-use crate::report::Verdict;
+use crate::report::Ending;
 use crate::text::shown;
 
 /// A verdict, with the checker's own account of a violation.
-type Judgement = (Verdict, Option<Flaw>);
+type Judgement = (Ending, Option<Flaw>);
 
 /// Judges the history of a run. An object must keep `consistency`. Transactions must keep each of `levels`, or else their
 /// model's own.
@@ -30,8 +30,8 @@ pub(crate) fn judge_recording(
             let mut verdicts =
                 levels.iter().map(|level| judge_level(recording, model, *level, budget, recorder));
             verdicts
-                .find(|verdict| !matches!(verdict, Ok((Verdict::Ok, _))))
-                .unwrap_or(Ok((Verdict::Ok, None)))
+                .find(|verdict| !matches!(verdict, Ok((Ending::Passed, _))))
+                .unwrap_or(Ok((Ending::Passed, None)))
         }
     };
     judged.unwrap_or_else(|error| {
@@ -40,7 +40,7 @@ pub(crate) fn judge_recording(
 }
 
 fn inconclusive(what: impl ToString) -> Judgement {
-    (Verdict::Inconclusive { what: what.to_string() }, None)
+    (Ending::Undecided(what.to_string()), None)
 }
 
 fn judge_object(
@@ -51,11 +51,13 @@ fn judge_object(
 ) -> Result<Judgement, FormatError> {
     Ok(match model.judge_weak(recording, consistency, budget)?.verdict {
         checker::Verdict::Violation(violation) => (
-            Verdict::Violation(violation_finding(&violation, recorder)),
+            Ending::Violation(violation_finding(&violation, recorder)),
             Some(Flaw::Object(violation.reason.clone())),
         ),
         checker::Verdict::Unknown(exhausted) => inconclusive(exhausted),
-        checker::Verdict::Ok => model.missing_evidence(recording).map_or((Verdict::Ok, None), inconclusive),
+        checker::Verdict::Ok => {
+            model.missing_evidence(recording).map_or((Ending::Passed, None), inconclusive)
+        }
     })
 }
 
@@ -71,7 +73,7 @@ fn judge_level(
     let decided = model.answer(recording, question)?;
     let Some(anomaly) = decided.decision.violation(level) else {
         let exhausted = decided.decision.exhausted.filter(|_| decided.decision.satisfies(level).is_none());
-        return Ok(exhausted.map_or((Verdict::Ok, None), inconclusive));
+        return Ok(exhausted.map_or((Ending::Passed, None), inconclusive));
     };
     // Lines count the events from 1.
     let split = |number: u32| recording.records().split_at(decided.judged.lines[number as usize] - 1);
@@ -88,5 +90,5 @@ fn judge_level(
         };
         format!("T{number} of c{process}, began at {time}, {ending}: {}", shown(&actions.to_string()))
     };
-    Ok((Verdict::Violation(anomaly_finding(anomaly, level, line)), Some(Flaw::Anomaly(anomaly.kind))))
+    Ok((Ending::Violation(anomaly_finding(anomaly, level, line)), Some(Flaw::Anomaly(anomaly.kind))))
 }

@@ -8,7 +8,7 @@ use timeline::Recorder;
 
 use crate::commands::supervised::CommandRun;
 use crate::programs::judge_recording;
-use crate::report::{Finding, MaelstromReport, Verdict};
+use crate::report::{Ending, MaelstromReport, Violation};
 use crate::spec::{MaelstromSpec, MaelstromWorkload};
 
 /// Ends the history, and gathers the run's figures.
@@ -21,7 +21,7 @@ pub(in super::super) fn report(run: &CommandRun) -> Option<MaelstromReport> {
     Some(MaelstromReport { history, of_clients, of_servers, set, workload_verdict: None })
 }
 
-pub(super) fn judge(run: &CommandRun, budget: Budget, recorder: &Recorder) -> Verdict {
+pub(super) fn judge(run: &CommandRun, budget: Budget, recorder: &Recorder) -> Ending {
     let (maelstrom, mut figures) =
         (run.maelstrom(), report(run).expect("the run speaks Maelstrom's protocol"));
     let (model, history) = (maelstrom.workload().model(), &figures.history);
@@ -33,31 +33,31 @@ pub(super) fn judge(run: &CommandRun, budget: Budget, recorder: &Recorder) -> Ve
             recorder,
         ),
         // An ordinary read would pass for a final one.
-        _ => (Verdict::Inconclusive { what: "the run ended before its clients did".to_owned() }, None),
+        _ => (Ending::Undecided("the run ended before its clients did".to_owned()), None),
     };
     let last_failure =
         || run.client_failure.borrow().as_ref().map(|reason| format!("the last failure: {reason}"));
-    if let (Verdict::Violation(finding), Some(flaw)) = (&mut verdict, flaw) {
+    if let (Ending::Violation(finding), Some(flaw)) = (&mut verdict, flaw) {
         let is_refusal = matches!(&flaw, Flaw::Object(reason) if reason.kind == "refused");
         finding.evidence.extend(last_failure().filter(|_| is_refusal));
         finding.evidence.extend(overlooked_by_maelstrom(model, history, &flaw).map(str::to_owned));
     }
-    figures.workload_verdict = Some(verdict.clone());
-    if maelstrom.busy_clients.get() == 0 && !matches!(verdict, Verdict::Violation(_)) {
+    figures.workload_verdict = Some(verdict.clone().into());
+    if maelstrom.busy_clients.get() == 0 && !matches!(verdict, Ending::Violation(_)) {
         let unavailable = unavailability(&figures, &maelstrom.settings)
-            .map(|finding| Finding { evidence: last_failure().into_iter().collect(), ..finding });
+            .map(|finding| Violation { evidence: last_failure().into_iter().collect(), ..finding });
         verdict =
-            unavailable.or_else(|| excess(&figures, &maelstrom.settings)).map_or(verdict, Verdict::Violation);
+            unavailable.or_else(|| excess(&figures, &maelstrom.settings)).map_or(verdict, Ending::Violation);
     }
     run.report.borrow_mut().maelstrom = Some(figures);
     verdict
 }
 
-fn finding(check: &str, kind: &str, message: String) -> Finding {
-    Finding { signature: format!("{check}/{kind}"), ..Finding::of_run(check, message, Vec::new()) }
+fn finding(check: &str, kind: &str, message: String) -> Violation {
+    Violation::new(check, message).with_shape(kind)
 }
 
-fn unavailability(figures: &MaelstromReport, settings: &MaelstromSpec) -> Option<Finding> {
+fn unavailability(figures: &MaelstromReport, settings: &MaelstromSpec) -> Option<Violation> {
     if let Some((f, counts)) = figures.never_succeeded() {
         return Some(finding("availability", f, format!("no {f} succeeded, of {}", counts.invoked)));
     }
@@ -67,7 +67,7 @@ fn unavailability(figures: &MaelstromReport, settings: &MaelstromSpec) -> Option
     Some(finding("availability", "share", message))
 }
 
-fn excess(figures: &MaelstromReport, settings: &MaelstromSpec) -> Option<Finding> {
+fn excess(figures: &MaelstromReport, settings: &MaelstromSpec) -> Option<Violation> {
     let messages = figures.per_operation(figures.of_servers).zip(settings.messages_per_operation);
     if let Some((sent, limit)) = messages.filter(|(sent, limit)| sent >= limit) {
         let message =
