@@ -10,6 +10,7 @@
 //! Reading order: [`spec`] and its parts in [`plan`], [`SystemUnderTest`] and [`Harness`], [`workload`], [`nemesis`],
 //! [`watch`] and [`monitor`], then [`report`]. Scenarios and sweeps are in `seedbed-testbed`.
 
+mod client;
 pub mod commands;
 pub mod compat;
 mod harness;
@@ -19,14 +20,17 @@ pub mod measure;
 pub mod nemesis;
 pub mod observe;
 pub mod programs;
+#[cfg(supervises)]
+mod protocol;
 pub mod report;
+mod services;
 pub mod spec;
-#[cfg(feature = "sql-clients")]
-pub mod sql;
 mod text;
 pub mod watch;
 pub mod workload;
 
+#[cfg(feature = "sql-clients")]
+pub use client::sql;
 pub use harness::Harness;
 pub use harness::context::{RunContext, RunResult, TraceSink};
 pub use harness::recording::NotRecorded;

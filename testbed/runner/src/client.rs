@@ -12,7 +12,7 @@ use run::RunSpec;
 use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
-use run::workload::OperationGenerator;
+use run::workload::KeyValueWorkload;
 use transaction::{FinishedRequest, Session};
 
 use crate::client_env::Env;
@@ -32,7 +32,7 @@ pub(crate) struct KvClientDriver {
     session: Session<Op>,
     arrivals: Arrivals,
     timeout: Duration,
-    ops: OperationGenerator,
+    ops: KeyValueWorkload,
     records: SharedRecords,
     /// The operation in flight, and its start time.
     under_way: Option<(OpId, Time)>,
@@ -61,7 +61,7 @@ impl KvClientDriver {
             session: Session::new(me, SimTransport::new(&env, spec, records), least..=most, retries),
             arrivals: Arrivals::new(spec, me),
             timeout: workload.timeout,
-            ops: OperationGenerator::new(spec, me),
+            ops: KeyValueWorkload::new(spec, me, records),
             records: SharedRecords::clone(records),
             under_way: None,
             arrived: 0,
@@ -100,9 +100,13 @@ impl KvClientDriver {
     }
 
     fn invoke_next(&mut self) {
-        let Some((arrival, at)) = self.queued.pop_front() else { return };
-        self.records.borrow_mut().arrived(self.me, at);
-        let op = self.ops.op(arrival, &self.records);
+        let (arrival, due, op) = loop {
+            let Some((arrival, due)) = self.queued.pop_front() else { return };
+            if let Some(op) = self.ops.generate(arrival, due) {
+                break (arrival, due, op);
+            }
+        };
+        self.records.borrow_mut().arrived(self.me, due);
         let now = self.env.now();
         let id = self.records.borrow_mut().invoke(now, self.me, arrival, op.clone());
         self.under_way = Some((id, now));
@@ -120,7 +124,7 @@ impl KvClientDriver {
             Some(other) => unreachable!("unexpected answer to a key-value request: {other}"),
             None => Outcome::Unknown,
         };
-        self.ops.learn(&op, &outcome, &self.records);
+        self.ops.learn(&op, &outcome);
         self.records.borrow_mut().complete(self.env.now(), self.me, under_way, outcome);
         self.invoke_next();
     }

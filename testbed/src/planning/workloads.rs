@@ -9,8 +9,8 @@ use crate::plan::{KvMix, WorkloadPlan, nano};
 use crate::registry;
 use crate::scenario::sections::Workload;
 use crate::scenario::{Scenario, numbered};
-use crate::spec::{KeyAccess, KeyDistribution, MaelstromWorkload};
-use crate::workload::{own_operations, transactions};
+use crate::spec::{KeyAccess, KeyDistribution};
+use crate::workload::{call_kinds, own_operations, transactions};
 
 impl Scenario {
     fn named_workloads(&self) -> impl Iterator<Item = (String, &Workload)> {
@@ -61,7 +61,7 @@ fn usual_weights(serves: &[&str]) -> [f64; 7] {
 fn workload(name: &str, given: &Workload, serves: &[&str], choices: RandomStreams) -> WorkloadPlan {
     let path = |field: &str| format!("workload.{name}.{field}");
     let kind = given.kind.value.text;
-    let has_actions = transactions::kind(kind).is_some() || MaelstromWorkload::named(kind).is_some();
+    let has_actions = transactions::kind(kind).is_some() || call_kinds().contains(&kind);
     let weights = match &given.mix {
         Some(mix) => {
             mix.value.weights().map(|(name, draw)| choices.make(&path(&format!("mix.{name}")), &draw).0)

@@ -1,34 +1,7 @@
-//! The names of workloads, history checks and monitors, each with a line about it.
+//! The names of history checks and monitors, each with a line about it.
 
 use run::Named;
 use run::audit::AuditCheck;
-
-/// The client workloads.
-pub const WORKLOADS: &[Named] = &[
-    Named { name: "kv", about: "get, put, append, delete, cas and scan on a few keys, unique values" },
-    Named { name: "lock", about: "locks built on compare-and-set, acquired and released one at a time" },
-    Named { name: "list-append", about: "transactions that read lists and append to them" },
-    Named { name: "rw-register", about: "transactions that read registers and write them" },
-    Named { name: "long-fork", about: "transactions that append to one list or read two" },
-    Named { name: "timestamps", about: "transactions that only get a start timestamp from the oracle" },
-    Named { name: "range-read", about: "transactions that write registers and scan ranges of them" },
-    Named { name: "write-skew", about: "transactions that read two lists and append to one of them" },
-    Named { name: "bank", about: "transactions that move amounts between accounts, or sum them all up" },
-    Named { name: "predicate", about: "SQL transactions that insert rows and select them by a condition" },
-    Named { name: "index", about: "SQL writes, index builds, and comparisons of an index with its table" },
-    Named { name: "hermitage", about: "Hermitage's cases of isolation, played in SQL by three clients" },
-    Named { name: "echo", about: "Maelstrom: each request gets its payload back" },
-    Named { name: "unique-ids", about: "Maelstrom: nodes generate ids that never repeat" },
-    Named { name: "broadcast", about: "Maelstrom: each message reaches every node" },
-    Named { name: "g-set", about: "Maelstrom: an eventually consistent set that only grows" },
-    Named { name: "g-counter", about: "Maelstrom: an eventually consistent counter that only grows" },
-    Named { name: "pn-counter", about: "Maelstrom: such a counter that also shrinks" },
-    Named { name: "lin-kv", about: "Maelstrom: read, write and cas on linearizable keys" },
-    Named { name: "txn-list-append", about: "Maelstrom: transactions that read lists and append to them" },
-    Named { name: "txn-rw-register", about: "Maelstrom: transactions that read registers and write them" },
-    Named { name: "kafka", about: "Maelstrom: logs by key, which clients append to and poll" },
-    Named { name: "word-count", about: "jobs for nodes of Maelstrom, on texts in the service slow-kv" },
-];
 
 /// The consistency checks for histories.
 pub const HISTORY_CHECKS: &[Named] = &[

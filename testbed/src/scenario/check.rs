@@ -423,7 +423,7 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
     }
     // For a user's program, the only supported transactional workloads are those that record list-append histories.
     let fits = |recorded| of_program.is_none() || recorded == Some(Recorded::Lists);
-    let is_of_sql = |kind: &str| SqlSpec::OWN_WORKLOADS.contains(&kind);
+    let is_of_sql = SqlSpec::owns;
     let kinds = transactions::kinds().filter(|(kind, recorded)| fits(*recorded) && !is_of_sql(kind));
     let kinds: Vec<&str> = kinds.map(|(kind, _)| kind).collect();
     // `sql.rs` reports the workloads that do not fit the use of SQL.

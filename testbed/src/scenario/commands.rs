@@ -257,15 +257,10 @@ impl TemplateReader<'_> {
 
     fn client(&mut self, WithSpan { value: given, span }: &WithSpan<Client>) -> ClientSpec {
         let mut client = ClientSpec::default();
-        client.speaks = match given.speaks.text {
-            "redis" => ClientProtocol::Redis,
-            "http" => ClientProtocol::Http,
-            "postgres" => ClientProtocol::Postgres,
-            "maelstrom" => ClientProtocol::Maelstrom,
-            _ => ClientProtocol::Lines,
-        };
+        client.speaks =
+            ClientProtocol::named(given.speaks.text).expect("the protocol was validated during decoding");
         let (speaks, is_lines) = (given.speaks.text, client.speaks == ClientProtocol::Lines);
-        let has_port = !is_lines && client.speaks != ClientProtocol::Maelstrom;
+        let has_port = client.speaks.has_port();
         match (&given.port, &given.command) {
             (None, _) if has_port => self.refuse(
                 span,

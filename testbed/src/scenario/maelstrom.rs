@@ -7,7 +7,8 @@ use super::diagnostic::{ProblemList, Span};
 use super::names::{IsolationLevels, Topologies, ValidatedName};
 use super::scalar::{Multiplier, Proportion, RandomizableField};
 use super::sections::File;
-use crate::spec::{MaelstromSpec, MaelstromWorkload};
+use crate::spec::MaelstromSpec;
+use crate::workload::call_kinds;
 
 section! {
     /// Settings for nodes that speak Maelstrom's protocol.
@@ -43,13 +44,13 @@ pub(super) fn check(file: &File, problems: &mut ProblemList) {
     };
     for (index, WithSpan { value, span }) in file.workloads.iter().enumerate() {
         let kind = value.kind.value.text;
-        match (is_spoken(file), MaelstromWorkload::named(kind)) {
-            (false, Some(_)) => {
+        match (is_spoken(file), call_kinds().contains(&kind)) {
+            (false, true) => {
                 let help = "give [cluster] a command, and client = { speaks = \"maelstrom\" }";
                 refuse(span, &format!("`{kind}` is a workload of Maelstrom"), help);
             }
-            (true, None) if kind != MaelstromSpec::OWN_WORKLOAD => {
-                let kinds = MaelstromWorkload::ALL.map(|(name, _)| name).join(", ");
+            (true, false) if kind != MaelstromSpec::OWN_WORKLOAD => {
+                let kinds = call_kinds().join(", ");
                 refuse(
                     span,
                     &format!("Maelstrom's clients do not run `{kind}`"),
@@ -59,14 +60,14 @@ pub(super) fn check(file: &File, problems: &mut ProblemList) {
             (true, _) if index > 0 => {
                 refuse(span, "Maelstrom's clients run one workload", "leave this one out")
             }
-            (true, Some(_)) => value.mix.iter().for_each(|mix| {
+            (true, true) => value.mix.iter().for_each(|mix| {
                 refuse(
                     &mix.span,
                     &format!("`{kind}` has operations of its own"),
                     "give `reads` instead of `mix`",
                 )
             }),
-            (_, None) => {}
+            (_, false) => {}
         }
     }
     if let Some(tick) =

@@ -221,7 +221,7 @@ sets! {
     /// Fault kinds.
     Faults, "fault", KINDS.iter().map(|info| info.name).collect();
     /// The protocols of the clients of commands.
-    ClientProtocols, "client protocol", vec!["redis", "http", "postgres", "lines", "maelstrom"];
+    ClientProtocols, "client protocol", run::spec::ClientProtocol::NAMES.to_vec();
     /// The maps of neighbours in Maelstrom's `broadcast`.
     Topologies, "topology", run::spec::Topology::ALL.map(|(name, _)| name).into();
     /// The isolation levels of Maelstrom's transactions.

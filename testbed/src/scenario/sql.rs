@@ -70,7 +70,7 @@ pub(super) fn check(file: &File, problems: &mut ProblemList) {
 fn check_without_sql(file: &File, refuse: &mut dyn FnMut(&Span, &str, &str)) {
     let help = "add client = { speaks = \"postgres\" } to [cluster]";
     let kinds = file.workloads.iter().map(|workload| &workload.value.kind);
-    for kind in kinds.filter(|kind| SqlSpec::OWN_WORKLOADS.contains(&kind.value.text)) {
+    for kind in kinds.filter(|kind| SqlSpec::owns(kind.value.text)) {
         refuse(&kind.span, &format!("`{}` is a workload of SQL", kind.value.text), help);
     }
     let isolation = file.transactions.as_ref().map(|given| &given.value.isolation);
@@ -111,7 +111,8 @@ fn check_with_sql(file: &File, client: &WithSpan<Client>, refuse: &mut dyn FnMut
     for (index, WithSpan { value: workload, span }) in file.workloads.iter().enumerate() {
         let kind = workload.kind.value.text;
         if !SqlSpec::runs(kind) {
-            let kinds = [&SqlSpec::SHARED_WORKLOADS[..], &SqlSpec::OWN_WORKLOADS].concat().join(", ");
+            let names = registry::WORKLOADS.iter().map(|known| known.name);
+            let kinds = Vec::from_iter(names.filter(|name| SqlSpec::runs(name))).join(", ");
             refuse(span, &format!("SQL clients do not run `{kind}`"), &format!("their kinds are {kinds}"));
         }
         if workload.keys.value.max() > SqlSpec::KEYS_MAX {

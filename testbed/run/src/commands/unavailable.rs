@@ -1,4 +1,4 @@
-//! Stands in for `supervised/` in a build that cannot run commands. Scenarios and replays with commands are refused when
+//! Stands in for `supervised.rs` in a build that cannot run commands. Scenarios and replays with commands are refused when
 //! they are read, so nothing here has work to do.
 
 use super::UNAVAILABLE;

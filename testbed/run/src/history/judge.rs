@@ -35,8 +35,9 @@ pub(crate) enum HistoryCheck {
     Model(HistoryCheckFn, Budget),
 }
 
-/// Checks a history that the closure owns.
-pub(crate) type HistoryCheckFn = Box<dyn FnOnce(Budget, &Recorder, &mut Ask<'_>) -> Result<Ending, Exceeded>>;
+/// Checks a history by a model that only the closure knows.
+pub(crate) type HistoryCheckFn =
+    Box<dyn FnOnce(Budget, &mut Records, &mut Ask<'_>) -> Result<Ending, Exceeded>>;
 
 /// Creates the check for a history of operations on an object whose first state is `initial`.
 pub(crate) fn model_check<S: Spec + 'static>(
@@ -44,7 +45,8 @@ pub(crate) fn model_check<S: Spec + 'static>(
     initial: S,
     consistency: Consistency,
 ) -> HistoryCheckFn {
-    Box::new(move |budget, recorder, exceeded| {
+    Box::new(move |budget, records, exceeded| {
+        let recorder = &records.recorder();
         if consistency != Consistency::Linearizable {
             return Ok(weak_verdict(judge_weak(&history.borrow(), &initial, consistency, budget), recorder));
         }
@@ -83,7 +85,7 @@ impl HistoryCheck {
         match self {
             Self::Streaming(judge) => judge.check_new_events(records),
             Self::Whole(_) | Self::Weak(..) | Self::Model(..) => None,
-            Self::Transactions(_) => records.finding.take().map(Violation::from),
+            Self::Transactions(_) => records.violation.take(),
         }
     }
 
@@ -121,7 +123,7 @@ impl HistoryCheck {
                 let judged = judge_weak(&records.history, &Kv::default(), consistency, budget);
                 Ok(weak_verdict(judged, &records.recorder()))
             }
-            (None, Self::Model(judge, budget)) => judge(budget, &records.recorder(), exceeded),
+            (None, Self::Model(judge, budget)) => judge(budget, records, exceeded),
             (None, Self::Transactions(level)) => Ok(transactions(records, level)),
         }
     }

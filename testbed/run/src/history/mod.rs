@@ -1,7 +1,9 @@
 //! The history of a run: what its clients saw, and the judgement on it.
 
+mod calls;
 pub(crate) mod judge;
 pub(crate) mod lock_holders;
+pub(crate) mod models;
 pub(crate) mod order;
 pub(crate) mod progress;
 pub mod records;

@@ -12,14 +12,15 @@ use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, GroupId, History, OpId, Outcome, Time};
 use hdrhistogram::Histogram;
 use send_wrapper::SendWrapper;
-use timeline::{Blame, Recorder};
+use timeline::Recorder;
 
+use super::calls::CallHistory;
 use crate::history::lock_holders::LockHolders;
 use crate::history::progress::OperationProgress;
 use crate::measure::TimingLog;
 use crate::measure::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
 use crate::observe;
-use crate::report::{Finding, Latency};
+use crate::report::{Finding, Latency, Violation};
 
 /// A longer wait without any answer counts as an outage.
 const UNAVAILABLE: Duration = Duration::from_millis(100);
@@ -32,6 +33,7 @@ pub type SharedRecords = Rc<RefCell<Records>>;
 pub struct Records {
     /// Invocations and returns of operations.
     pub history: History<Op, Ret>,
+    pub(super) calls: CallHistory,
     /// Transactions that have ended.
     pub(crate) transactions: TransactionHistory,
     /// The start time and the possible writes of each open transaction.
@@ -76,7 +78,11 @@ pub struct Records {
     /// The client of that read.
     pub audit_client: Option<ClientId>,
     /// The first violation that a client observed.
-    pub(crate) finding: Option<Finding>,
+    pub(crate) violation: Option<Violation>,
+    /// Why the latest operation on a command has no answer.
+    pub(crate) last_failure: Option<String>,
+    /// The clients that have made their final reads.
+    pub(crate) finished_clients: u16,
     /// The return of the operation that failed the check of the whole history.
     pub(crate) violated_at: Option<Time>,
     /// Gets the operations too, if the run records a timeline. The wrappers keep the released type `Send`, `Sync` and
@@ -146,6 +152,7 @@ impl Records {
     pub(crate) fn with_recorder(quiet_from: Time, recorder: &Recorder) -> Self {
         Self {
             history: History::default(),
+            calls: CallHistory::default(),
             transactions: TransactionHistory::default(),
             open: BTreeMap::new(),
             latency: Histogram::new(3).expect("a histogram should support three significant digits"),
@@ -168,7 +175,9 @@ impl Records {
             by_client: Vec::new(),
             audit_finished: None,
             audit_client: None,
-            finding: None,
+            violation: None,
+            last_failure: None,
+            finished_clients: 0,
             violated_at: None,
             recorder: recorder.with(|_| AssertUnwindSafe(SendWrapper::new(recorder.clone()))),
         }
@@ -359,10 +368,14 @@ impl Records {
 
     /// Records a violation that a client observed in the values of these keys.
     pub fn report_finding_about(&mut self, finding: Finding, keys: Vec<Bytes>) {
-        let mut blame = Blame::of_law(&finding.check, &finding.message);
+        self.report_violation(finding.into(), keys);
+    }
+
+    pub(crate) fn report_violation(&mut self, violation: Violation, keys: Vec<Bytes>) {
+        let mut blame = violation.blame();
         blame.keys = keys;
         self.recorder().with(|timeline| timeline.blame(blame));
-        self.finding.get_or_insert(finding);
+        self.violation.get_or_insert(violation);
     }
 
     /// Notes that an overloaded server has refused a client. The read of all keys may then be late without any lock.

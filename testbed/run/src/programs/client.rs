@@ -2,18 +2,17 @@
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
-use std::fmt::{self, Display};
 use std::future::Future;
-use std::io::{self, ErrorKind};
 use std::ops::Deref;
 use std::time::Duration;
 
 use checker::Spec;
 use contract::{ClientId, OpId, Outcome, Time};
 use program::Node;
-use program::time::{Elapsed, sleep};
+use program::time::sleep;
 
 use super::ledger::SharedHistoryRecorder;
+use crate::client::Failure;
 use crate::spec::arrivals::arrivals_of_client;
 
 /// How long a skipped operation takes.
@@ -39,63 +38,6 @@ impl Drop for InFlightGuard<'_> {
         self.0.set(false);
     }
 }
-
-/// Why an operation has no answer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Failure {
-    /// The operation certainly took no effect.
-    NoEffect(String),
-    /// It may have taken effect, or may yet.
-    Unknown(String),
-}
-
-impl Failure {
-    /// It certainly took no effect, for this reason.
-    pub fn no_effect(reason: impl Display) -> Self {
-        Self::NoEffect(reason.to_string())
-    }
-
-    /// The operation may have taken effect. `reason` says why the outcome is unknown.
-    pub fn unknown(reason: impl Display) -> Self {
-        Self::Unknown(reason.to_string())
-    }
-
-    /// The outcome that a history records for a request's result.
-    pub(super) fn outcome<R>(result: Result<R, Self>) -> Outcome<R> {
-        match result {
-            Ok(answer) => Outcome::Ok(answer),
-            Err(Self::NoEffect(_)) => Outcome::Fail,
-            Err(Self::Unknown(_)) => Outcome::Unknown,
-        }
-    }
-}
-
-/// A refused connection means that no request was sent. Any other error leaves the outcome unknown.
-impl From<io::Error> for Failure {
-    fn from(error: io::Error) -> Self {
-        match error.kind() {
-            ErrorKind::ConnectionRefused => Self::no_effect(error),
-            _ => Self::unknown(error),
-        }
-    }
-}
-
-impl From<Elapsed> for Failure {
-    fn from(elapsed: Elapsed) -> Self {
-        Self::unknown(elapsed)
-    }
-}
-
-impl Display for Failure {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::NoEffect(reason) => write!(f, "it took no effect: {reason}"),
-            Self::Unknown(reason) => write!(f, "it may have taken effect: {reason}"),
-        }
-    }
-}
-
-impl std::error::Error for Failure {}
 
 impl<S: Spec> Client<S> {
     pub(crate) fn new(
@@ -137,19 +79,6 @@ impl<S: Spec> Client<S> {
             sleep(SKIPPED).await;
             return Err(Failure::no_effect("this run does without it"));
         }
-        self.call_of(arrival, op, request).await
-    }
-
-    /// Like `call`, with an arrival number from the caller.
-    pub(super) async fn call_of(
-        &self,
-        arrival: u64,
-        op: S::Op,
-        request: impl Future<Output = Result<S::Ret, Failure>>,
-    ) -> Result<S::Ret, Failure>
-    where
-        S::Ret: Clone,
-    {
         assert!(!self.is_waiting.replace(true), "{} already has an operation in flight", self.node);
         let _guard = InFlightGuard(&self.is_waiting);
         let me = ClientId(self.node.number());
@@ -163,11 +92,6 @@ impl<S: Spec> Client<S> {
         self.open.set(None);
         self.ledger.complete(self.node.clock(), me, (id, began), Failure::outcome(ended.clone()));
         ended
-    }
-
-    /// The operations to invoke. `None` means all.
-    pub(super) fn only(&self) -> Option<&BTreeSet<u64>> {
-        self.only.as_ref()
     }
 }
 

@@ -11,7 +11,6 @@ mod machines;
 mod messages;
 mod named;
 mod options;
-mod paced;
 mod points;
 mod properties;
 mod replica;
@@ -19,7 +18,6 @@ mod reports;
 mod run_thread;
 mod summary;
 mod system;
-mod transacting;
 mod versions;
 
 use std::fmt::Display;
@@ -28,28 +26,27 @@ use std::pin::Pin;
 use std::rc::Rc;
 
 use checker::isolation::lists::Action;
-use checker::models::Kv;
 use checker::{Budget, Spec};
-use contract::FailureModel;
 use contract::kv::{Op, Ret};
+use contract::{ClientId, FailureModel};
 use program::Node;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-pub use self::client::{Client, Failure};
+pub use self::client::Client;
 use self::ledger::ledger_of;
 pub use self::named::NamedClient;
-#[cfg(supervises)]
-pub(crate) use self::named::{NamedHistory, judge_recording};
 pub use self::properties::{PropertyResult, States};
 pub use self::summary::SetupSummary;
 use self::system::ProgramCluster;
 pub(crate) use self::system::Supervisor;
 pub use self::versions::{Named, count_versions};
+pub use crate::client::Failure;
+use crate::client::{Driver, functions};
 pub use crate::compat::{run_programs as run_within, versions};
 use crate::harness::Harness;
 use crate::harness::context::{RunContext, RunResult};
-use crate::history::judge::HistoryCheck;
+use crate::history::judge::{HistoryCheck, HistoryCheckFn};
 use crate::history::records::SharedRecords;
 use crate::report::limit::{Ask, Unfinished};
 use crate::spec::{CommandSpec, RunSpec};
@@ -171,12 +168,10 @@ impl Testbed {
         request: impl Fn(Node, Op) -> F + 'static,
     ) {
         let request = Rc::new(request);
-        self.clients = Some(Box::new(move |spec, records| {
-            let (of, shared) = (Rc::clone(spec), Rc::clone(records));
-            join(spec, records, Kv::default(), move |client| {
-                paced::run(client, Rc::clone(&of), Rc::clone(&shared), Rc::clone(&request))
-            })
-        }));
+        self.driven_clients(
+            move |driver| Box::pin(functions::run_requests(driver, Rc::clone(&request))),
+            None,
+        );
     }
 
     /// Sets clients that run list transactions from the scenario's workloads. `request` performs one transaction: it
@@ -188,37 +183,28 @@ impl Testbed {
         request: impl Fn(Node, Vec<Action>) -> F + 'static,
     ) {
         let request = Rc::new(request);
-        self.recording_clients(move |node, spec, records| {
-            transacting::run(node, spec, records, Rc::clone(&request))
-        });
-    }
-
-    /// Sets clients that record their transactions themselves.
-    pub(crate) fn recording_clients<F: Future<Output = ()> + 'static>(
-        &mut self,
-        program: impl Fn(Node, Rc<RunSpec>, SharedRecords) -> F + 'static,
-    ) {
         self.transacts = true;
-        self.clients = Some(Box::new(move |spec, records| {
-            let (of, shared) = (Rc::clone(spec), Rc::clone(records));
-            let clients = move |node| -> BoxedFuture<()> {
-                Box::pin(program(node, Rc::clone(&of), Rc::clone(&shared)))
-            };
-            (Box::new(clients), HistoryCheck::new(spec, true))
-        }));
+        self.driven_clients(
+            move |driver| Box::pin(functions::run_transactions(driver, Rc::clone(&request))),
+            None,
+        );
     }
 
-    /// Sets clients that keep a history of their own, and its check.
-    #[cfg(supervises)]
-    pub(crate) fn judged_clients<F: Future<Output = ()> + 'static>(
+    /// Sets clients that a driver runs. `check` replaces the spec's check of their history.
+    pub(crate) fn driven_clients(
         &mut self,
-        program: impl Fn(Node, Rc<RunSpec>, SharedRecords) -> F + 'static,
-        judge: crate::history::judge::HistoryCheckFn,
+        program: impl Fn(Driver) -> BoxedFuture<()> + 'static,
+        check: Option<HistoryCheckFn>,
     ) {
-        self.recording_clients(program);
-        let join = self.clients.take().expect("the clients were just set");
         self.clients = Some(Box::new(move |spec, records| {
-            (join(spec, records).0, HistoryCheck::Model(judge, Budget { steps: spec.checks.steps }))
+            let check = history_check(spec, check);
+            let spec = Rc::clone(spec);
+            let records = Rc::clone(records);
+            let clients = move |machine: Node| {
+                let me = ClientId(machine.number());
+                program(Driver { machine, me, spec: Rc::clone(&spec), records: Rc::clone(&records) })
+            };
+            (Box::new(clients), check)
         }));
     }
 }
@@ -236,14 +222,19 @@ fn join<S: Spec + 'static, F: Future<Output = ()> + 'static>(
     program: impl Fn(Client<S>) -> F + 'static,
 ) -> (ClientProgram, HistoryCheck) {
     let (ledger, judge) = ledger_of(records, initial, spec.consistency());
-    let budget = Budget { steps: spec.checks.steps };
-    let judge =
-        judge.map_or_else(|| HistoryCheck::new(spec, true), |judge| HistoryCheck::Model(judge, budget));
     let only = spec.only.clone();
     let clients = move |node| -> BoxedFuture<()> {
         Box::pin(program(Client::new(node, Rc::clone(&ledger), only.as_deref())))
     };
-    (Box::new(clients), judge)
+    (Box::new(clients), history_check(spec, judge))
+}
+
+/// The clients' own check, or else the spec's.
+fn history_check(spec: &RunSpec, own: Option<HistoryCheckFn>) -> HistoryCheck {
+    match own {
+        Some(check) => HistoryCheck::Model(check, Budget { steps: spec.checks.steps }),
+        None => HistoryCheck::new(spec, true),
+    }
 }
 
 /// Checks that the programs accept these options.

@@ -15,8 +15,10 @@ use super::points::FaultPoints;
 use super::reports::ReportInbox;
 use super::versions::ServerVersions;
 use super::{ClientProgram, Testbed, messages};
+use crate::client::needs_overtime;
 use crate::harness::Harness;
 use crate::harness::system::{SystemUnderTest, inject, node_taken_down};
+use crate::history::records::SharedRecords;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Stop, Wake};
 use crate::report::panics::Caught;
@@ -38,8 +40,6 @@ pub(crate) trait Supervisor {
     fn before_down(&self, node: NodeId);
     /// The fault has struck.
     fn after_down(&self, node: NodeId, fault: &Fault);
-    /// See [`SystemUnderTest::needs_overtime`].
-    fn needs_overtime(&self, now: Time) -> bool;
     /// The run is over, and the machines still exist.
     fn close(&self);
 }
@@ -50,6 +50,7 @@ pub(super) struct ProgramCluster {
     failure_model: FailureModel,
     world: World<Packet>,
     shared: Rc<Shared>,
+    records: SharedRecords,
     versions: ServerVersions,
     program_of_clients: Option<ClientProgram>,
     machines: Rc<LiveMachines>,
@@ -105,6 +106,7 @@ impl ProgramCluster {
             program_of_clients,
             machines,
             client_count: harness.clients,
+            records: Rc::clone(&harness.records),
             stopped: Rc::default(),
             world,
             spec,
@@ -176,7 +178,7 @@ impl SystemUnderTest for ProgramCluster {
     }
 
     fn needs_overtime(&self, now: Time) -> bool {
-        self.supervisor.as_ref().is_some_and(|supervisor| supervisor.needs_overtime(now))
+        needs_overtime(&self.spec, &self.records.borrow(), now)
     }
 
     fn has_slow_events(&self) -> bool {

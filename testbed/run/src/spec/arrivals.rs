@@ -68,12 +68,8 @@ impl Arrivals {
         }
     }
 
-    /// The time of the latest arrival.
-    pub(crate) fn latest(&self) -> Time {
-        self.latest
-    }
-
-    fn times(mut self) -> impl Iterator<Item = Time> {
+    /// The time of each arrival.
+    pub(crate) fn times(mut self) -> impl Iterator<Item = Time> {
         std::iter::repeat_with(move || {
             self.next_gap();
             self.latest

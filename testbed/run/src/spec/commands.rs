@@ -7,6 +7,8 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+use super::ClientProtocol;
+
 /// Unmodified programs as the system under test.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -72,24 +74,6 @@ impl NodeCommands {
     pub fn commands(&self) -> impl Iterator<Item = &String> {
         self.setup.iter().chain(&self.versions).chain(&self.beside)
     }
-}
-
-/// The protocol in which clients talk to nodes.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum ClientProtocol {
-    /// RESP 2.
-    Redis,
-    /// HTTP/1.1.
-    Http,
-    /// Lines of JSON, to a client's command or else to the node's own.
-    #[default]
-    Lines,
-    /// PostgreSQL's protocol, with the sessions of [`RunSpec::sql`](super::RunSpec::sql).
-    Postgres,
-    /// Maelstrom's messages, with the settings of [`RunSpec::maelstrom`](super::RunSpec::maelstrom).
-    Maelstrom,
 }
 
 /// The clients of commands.

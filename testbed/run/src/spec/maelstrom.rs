@@ -7,7 +7,7 @@ use checker::models::AnyModel;
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::{ClientProtocol, RunSpec};
+use super::RunSpec;
 
 /// The settings of Maelstrom's workloads, beyond those of any workload.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -180,25 +180,6 @@ impl RunSpec {
     /// The workload, if it is one of Maelstrom's. Such a run is judged by final reads after its end.
     pub fn maelstrom_workload(&self) -> Option<MaelstromWorkload> {
         MaelstromWorkload::named(&self.workloads.first()?.kind)
-    }
-
-    /// Whether the clients, the workload and the nodes agree on the use of Maelstrom's protocol. Those of a scenario
-    /// always do.
-    pub fn agrees_on_maelstrom(&self) -> bool {
-        let speaks =
-            self.system.commands.as_ref().is_some_and(|it| it.client.speaks == ClientProtocol::Maelstrom);
-        let own = self.workloads.iter().filter(|it| MaelstromWorkload::named(&it.kind).is_some()).count();
-        let Some(MaelstromSpec { names, tick, .. }) = &self.maelstrom else { return !speaks && own == 0 };
-        let names_suffice = names.is_empty() || names.len() >= self.world.nodes.into();
-        let is_served =
-            matches!(&self.workloads[..], [it] if own == 1 || it.kind == MaelstromSpec::OWN_WORKLOAD);
-        let ticks = tick.is_none_or(|tick| tick >= MaelstromSpec::TICK_MIN);
-        speaks
-            && is_served
-            && ticks
-            && self.transactions.is_none()
-            && names_suffice
-            && MaelstromSpec::refuse_names(names).is_none()
     }
 }
 

@@ -11,6 +11,7 @@ mod keys;
 mod maelstrom;
 mod placement;
 pub mod plan;
+pub(crate) mod protocols;
 mod recovery;
 pub mod saved;
 mod schedule;
@@ -25,9 +26,7 @@ use contract::{Bugs, ClientId, Membership, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
 use sim::config::{WorldConfig, WorldSettings};
 
-pub use self::commands::{
-    ClientProtocol, ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns,
-};
+pub use self::commands::{ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
 pub use self::engine::EngineSpec;
 pub use self::keys::{KeyAccess, KeyDistribution};
 pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload, Topology};
@@ -36,6 +35,7 @@ use self::plan::{
     Branch, Cause, Checks, ClientGroups, Limits, PlannedFault, Predicate, TransactionPlan, Trigger,
     WorkloadPlan,
 };
+pub use self::protocols::ClientProtocol;
 pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
 pub use self::sql::SqlSpec;
@@ -285,6 +285,11 @@ impl RunSpec {
     /// The index of a client's workload. Workloads are assigned round-robin.
     pub fn workload_of(&self, client: ClientId) -> usize {
         client.slot() % self.workloads.len()
+    }
+
+    /// The settings of a client's workload.
+    pub(crate) fn plan_of(&self, client: ClientId) -> &WorkloadPlan {
+        &self.workloads[self.workload_of(client)]
     }
 
     /// How many clients share the workload at an index.

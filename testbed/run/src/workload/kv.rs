@@ -4,12 +4,15 @@
 //! outcomes. The exception is a compare-and-set, which expects the value that its client last saw.
 
 use contract::kv::{Op, Ret};
-use contract::{Bytes, ClientId, Seed};
+use contract::{Bytes, ClientId, Outcome, Seed};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::keys::KeyChooser;
+use super::{Arrival, Workload};
+use crate::history::records::SharedRecords;
+use crate::spec::RunSpec;
 use crate::spec::plan::{KvMix, WorkloadPlan};
 
 /// One client's operations.
@@ -40,8 +43,8 @@ impl KvClient {
         }
     }
 
-    pub(super) fn with_keys(self, chooser: KeyChooser) -> Self {
-        Self { chooser, ..self }
+    pub(super) fn of(spec: &RunSpec, me: ClientId) -> Self {
+        Self { chooser: KeyChooser::of(spec, me), ..Self::new(spec.seed, me, spec.plan_of(me)) }
     }
 
     /// Returns the operation of an arrival, numbered from 0. Calls must be in ascending order. Skipped arrivals still
@@ -129,6 +132,22 @@ impl KvClient {
 
     fn value(&self) -> Bytes {
         unique_value("", self.client, self.made, self.value_size)
+    }
+}
+
+pub(super) fn workload(spec: &RunSpec, me: ClientId, _: &SharedRecords) -> Box<dyn Workload<Op>> {
+    Box::new(KvClient::of(spec, me))
+}
+
+impl Workload<Op> for KvClient {
+    fn generate(&mut self, arrival: Arrival) -> Option<Op> {
+        Some(self.op(arrival.number))
+    }
+
+    fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>) {
+        if let Outcome::Ok(ret) = outcome {
+            self.learn(op, ret);
+        }
     }
 }
 

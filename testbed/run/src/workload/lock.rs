@@ -28,6 +28,10 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::kv::unique_value;
+use super::{Arrival, Workload};
+use crate::history::records::SharedRecords;
+use crate::observe;
+use crate::spec::RunSpec;
 use crate::spec::plan::WorkloadPlan;
 
 /// The name of the workload.
@@ -55,7 +59,7 @@ enum LockClientState {
 
 /// One client's operations.
 pub struct LockClient {
-    pub(super) client: ClientId,
+    client: ClientId,
     draws: ChaCha8Rng,
     locks: u32,
     value_size: usize,
@@ -149,6 +153,19 @@ impl LockClient {
         matches!(self.state, LockClientState::Holding(_)).then_some(self.lock)
     }
 
+    /// Runs `work`, and records any lock that the client acquires or releases in it.
+    pub(super) fn tracked<T>(&mut self, records: &SharedRecords, work: impl FnOnce(&mut Self) -> T) -> T {
+        let before = self.inside();
+        let done = work(self);
+        if self.inside() != before {
+            let records = &mut *records.borrow_mut();
+            if let Some(other) = records.lock_holders.record_change(self.client, self.inside()) {
+                observe::shares_lock(&records.recorder(), self.client, other);
+            }
+        }
+        done
+    }
+
     fn read_lock(&self) -> Op {
         Op::Get { key: lock_name(self.lock) }
     }
@@ -167,6 +184,26 @@ impl LockClient {
 /// The key of a lock. No other workload uses these keys: `l00`, `l01` …
 fn lock_name(index: u32) -> Bytes {
     format!("l{index:02}").into_bytes().into()
+}
+
+struct LockWorkload {
+    client: LockClient,
+    records: SharedRecords,
+}
+
+pub(super) fn workload(spec: &RunSpec, me: ClientId, records: &SharedRecords) -> Box<dyn Workload<Op>> {
+    let client = LockClient::new(spec.seed, me, spec.plan_of(me), spec.bugs);
+    Box::new(LockWorkload { client, records: SharedRecords::clone(records) })
+}
+
+impl Workload<Op> for LockWorkload {
+    fn generate(&mut self, arrival: Arrival) -> Option<Op> {
+        Some(self.client.tracked(&self.records, |client| client.op(arrival.number)))
+    }
+
+    fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>) {
+        self.client.tracked(&self.records, |client| client.learn(op, outcome));
+    }
 }
 
 #[cfg(test)]

@@ -1,82 +1,104 @@
-//! Workloads: the operations and transactions that clients issue.
+//! Workloads generate the clients' operations, and say how those are checked. They know no protocol and no clock.
+//!
+//! A workload belongs to a *family*, which is its type of operation. Any client that carries the family can run it.
+//!
+//! | Family | Operation | Check |
+//! |---|---|---|
+//! | keys and values | [`Op`] | the scenario's consistency model |
+//! | transactions | [`TransactionProgram`](transactions::TransactionProgram), or its statements in `sql/` | an isolation level, and each program's own |
+//! | calls | a name and JSON values (`calls/`) | a model of `seedbed check` |
+//!
+//! To add a workload, write its file here and give it a row in `table.rs`.
 
+#![cfg_attr(not(supervises), expect(dead_code, reason = "only commands have clients of all families"))]
+
+pub(crate) mod calls;
+mod compat;
 mod keys;
 pub mod kv;
 pub mod lock;
 mod ranges;
+pub(crate) mod sql;
+mod table;
 pub mod transactions;
 
-use contract::kv::{Op, Ret};
-use contract::{ClientId, Outcome};
+use std::time::Duration;
 
-use self::keys::KeyChooser;
-use self::kv::KvClient;
-use self::lock::LockClient;
+use contract::kv::{Op, Ret};
+use contract::{ClientId, Outcome, Time};
+
+#[expect(deprecated, reason = "a released path")]
+pub use self::compat::OperationGenerator;
+use self::table::Family;
+pub use self::table::{WORKLOADS, call_kinds, own_operations};
 use crate::history::records::SharedRecords;
-use crate::observe;
 use crate::spec::RunSpec;
 
-/// The operations of a workload that does not use `mix`.
-pub fn own_operations(kind: &str) -> Option<&'static [&'static str]> {
-    (kind == lock::KIND).then_some(lock::OPERATIONS)
+/// A request that a client can carry to the system under test.
+pub(crate) trait Operation {
+    type Answer: Clone;
 }
 
-/// Generates one client's key-value operations, for any workload.
-#[non_exhaustive]
-pub enum OperationGenerator {
-    /// The workload `kv`.
-    Kv(KvClient),
-    /// The workload `lock`.
-    Lock(LockClient),
+impl Operation for Op {
+    type Answer = Ret;
 }
 
-impl OperationGenerator {
-    /// The operations of one client of a run.
-    pub fn new(spec: &RunSpec, client: ClientId) -> Self {
-        let plan = &spec.workloads[spec.workload_of(client)];
-        match plan.kind.as_str() {
-            lock::KIND => Self::Lock(LockClient::new(spec.seed, client, plan, spec.bugs)),
-            _ => Self::Kv(KvClient::new(spec.seed, client, plan).with_keys(KeyChooser::of(spec, client))),
+/// A client's turn to start an operation.
+#[derive(Clone, Copy)]
+pub(crate) struct Arrival {
+    /// Counts from 0.
+    pub(crate) number: u64,
+    /// The operation starts later if an earlier one is still in flight.
+    pub(crate) due: Time,
+}
+
+/// A step of the final reads.
+pub(crate) enum FinalStep<O> {
+    Perform(O),
+    Pause(Duration),
+}
+
+/// Generates the operations of one client.
+pub(crate) trait Workload<O: Operation> {
+    /// The operation of an arrival. `None` if the client has nothing to do then.
+    ///
+    /// A shrunk run skips arrivals. That should not change the random numbers of the others.
+    fn generate(&mut self, arrival: Arrival) -> Option<O>;
+
+    /// Learns the outcome of its latest operation.
+    fn learn(&mut self, _operation: &O, _outcome: &Outcome<O::Answer>) {}
+
+    /// Whether it reads the data back after the faults have healed.
+    fn has_final_reads(&self) -> bool {
+        false
+    }
+
+    /// The next step of those reads. `None` after the last.
+    fn final_step(&mut self, _now: Time) -> Option<FinalStep<O>> {
+        None
+    }
+}
+
+/// One client's operations under any workload of keys and values.
+pub struct KeyValueWorkload(pub(crate) Box<dyn Workload<Op>>);
+
+impl KeyValueWorkload {
+    /// The workload that a spec gives to a client.
+    pub fn new(spec: &RunSpec, me: ClientId, records: &SharedRecords) -> Self {
+        match Family::of(&spec.plan_of(me).kind) {
+            Some(Family::KeyValue { create, .. }) => Self(create(spec, me, records)),
+            // A spec that a program has built may call its mix by any name.
+            _ => Self(kv::workload(spec, me, records)),
         }
     }
 
-    /// The operation of an arrival, numbered from 0. Arrivals are asked for in ascending order.
-    pub fn op(&mut self, arrival: u64, records: &SharedRecords) -> Op {
-        self.tracking_locks(records, |operations| match operations {
-            Self::Kv(client) => client.op(arrival),
-            Self::Lock(client) => client.op(arrival),
-        })
+    /// The operation of the arrival with this number and time, if it has one. Numbers start at 0, and must ascend.
+    pub fn generate(&mut self, number: u64, due: Time) -> Option<Op> {
+        self.0.generate(Arrival { number, due })
     }
 
-    /// Handles the outcome of an operation.
-    pub fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>, records: &SharedRecords) {
-        self.tracking_locks(records, |operations| match (operations, outcome) {
-            (Self::Kv(client), Outcome::Ok(ret)) => client.learn(op, ret),
-            (Self::Kv(_), _) => {}
-            (Self::Lock(client), _) => client.learn(op, outcome),
-        });
-    }
-
-    /// Runs `work`, and records any lock that the client acquires or releases in it.
-    fn tracking_locks<T>(&mut self, records: &SharedRecords, work: impl FnOnce(&mut Self) -> T) -> T {
-        let before = self.held_lock();
-        let done = work(self);
-        if let Self::Lock(client) = self
-            && client.inside() != before
-        {
-            let records = &mut *records.borrow_mut();
-            if let Some(other) = records.lock_holders.record_change(client.client, client.inside()) {
-                observe::shares_lock(&records.recorder(), client.client, other);
-            }
-        }
-        done
-    }
-
-    /// The lock that the client holds, if any.
-    fn held_lock(&self) -> Option<u32> {
-        match self {
-            Self::Kv(_) => None,
-            Self::Lock(client) => client.inside(),
-        }
+    /// Learns the outcome of the latest operation.
+    pub fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>) {
+        self.0.learn(op, outcome);
     }
 }

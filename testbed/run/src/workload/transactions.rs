@@ -9,6 +9,8 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::ranges::{self, RangeRead};
+use super::table::{FAMILIES, Family};
+use super::{Arrival, Operation, Workload};
 use crate::history::records::{Recorded, TransactionActions};
 use crate::report::Finding;
 use crate::spec::plan::{TransactionPlan, WorkloadPlan, key_name};
@@ -85,9 +87,11 @@ pub struct TransactionOutput {
 /// Generates one client's transactions. No transaction depends on the outcome of an earlier one.
 pub struct TransactionGenerator {
     client: ClientId,
-    draws: ChaCha8Rng,
-    kind: &'static str,
-    keys: u32,
+    pub(super) draws: ChaCha8Rng,
+    draw_body: fn(&mut Self) -> TransactionBody,
+    /// The number of programs so far.
+    drawn: u64,
+    pub(super) keys: u32,
     actions: (u32, u32),
     reads: f64,
     made: u64,
@@ -105,13 +109,10 @@ pub const KINDS: [(&str, Option<Recorded>); 6] = [
 
 /// The transaction workloads, each with the kind of history that it records.
 pub fn kinds() -> impl Iterator<Item = (&'static str, Option<Recorded>)> {
-    let (lists, registers) = (Some(Recorded::Lists), Some(Recorded::Registers));
-    KINDS.into_iter().chain([
-        ("range-read", registers),
-        ("predicate", lists),
-        ("index", registers),
-        ("hermitage", lists),
-    ])
+    FAMILIES.iter().filter_map(|(name, family)| match family {
+        Family::Transactions { recorded, .. } => Some((*name, *recorded)),
+        _ => None,
+    })
 }
 
 /// The workload's entry among [`kinds`], if its clients run transactions.
@@ -127,11 +128,14 @@ impl TransactionGenerator {
         workload: &WorkloadPlan,
         transactions: &TransactionPlan,
     ) -> Self {
-        let (kind, _) = kind(&workload.kind).expect("the workload should be a transaction workload");
+        let Some(Family::Transactions { draw, .. }) = Family::of(&workload.kind) else {
+            panic!("the workload should be a transaction workload")
+        };
         Self {
             client,
             draws: Keys::new(seed).stream(Purpose::new("workload"), u64::from(client.0)),
-            kind,
+            draw_body: draw,
+            drawn: 0,
             keys: transactions.keys,
             actions: workload.actions,
             reads: workload.reads,
@@ -141,16 +145,8 @@ impl TransactionGenerator {
 
     /// Draws the next program.
     pub fn draw(&mut self) -> TransactionProgram {
-        TransactionProgram(match self.kind {
-            "list-append" | "predicate" => TransactionBody::Lists(self.ops()),
-            "rw-register" | "index" => TransactionBody::Registers(self.ops()),
-            "range-read" => self.ranges(),
-            "long-fork" => self.fork(),
-            "timestamps" => TransactionBody::Nothing,
-            "write-skew" => self.skew(),
-            "bank" => self.banking(),
-            other => unreachable!("unknown transaction workload {other}"),
-        })
+        self.drawn += 1;
+        TransactionProgram((self.draw_body)(self))
     }
 
     /// A value that is unique in the run.
@@ -173,8 +169,20 @@ impl TransactionGenerator {
         (0..ops).map(op).collect()
     }
 
+    pub(super) fn lists(&mut self) -> TransactionBody {
+        TransactionBody::Lists(self.ops())
+    }
+
+    pub(super) fn registers(&mut self) -> TransactionBody {
+        TransactionBody::Registers(self.ops())
+    }
+
+    pub(super) fn nothing(&mut self) -> TransactionBody {
+        TransactionBody::Nothing
+    }
+
     /// Turns each read into a scan that begins at its key.
-    fn ranges(&mut self) -> TransactionBody {
+    pub(super) fn ranges(&mut self) -> TransactionBody {
         let (mut writes, mut reads) = (Vec::new(), Vec::new());
         for op in self.ops() {
             match op {
@@ -186,7 +194,7 @@ impl TransactionGenerator {
     }
 
     /// Appends to one list or reads two, to test whether all readers see single writes in the same order.
-    fn fork(&mut self) -> TransactionBody {
+    pub(super) fn fork(&mut self) -> TransactionBody {
         let (one, other) = (self.draws.random_range(0..self.keys), self.draws.random_range(0..self.keys));
         let reads = self.draws.random::<f64>() < self.reads;
         TransactionBody::Lists(if reads {
@@ -197,7 +205,7 @@ impl TransactionGenerator {
     }
 
     /// Reads two lists, and appends to one of them.
-    fn skew(&mut self) -> TransactionBody {
+    pub(super) fn skew(&mut self) -> TransactionBody {
         let pair = self.draws.random_range(0..self.keys.div_ceil(2)) * 2;
         let (one, other) = (pair, (pair + 1) % self.keys);
         let written = if self.draws.random() { one } else { other };
@@ -208,7 +216,7 @@ impl TransactionGenerator {
         ])
     }
 
-    fn banking(&mut self) -> TransactionBody {
+    pub(super) fn banking(&mut self) -> TransactionBody {
         let (from, to) = (self.draws.random_range(0..self.keys), self.draws.random_range(0..self.keys));
         let amount = self.draws.random_range(1..=5);
         let reads: f64 = self.draws.random();
@@ -217,6 +225,20 @@ impl TransactionGenerator {
         } else {
             TransactionBody::Transfer { from, to, amount }
         }
+    }
+}
+
+impl Operation for TransactionProgram {
+    type Answer = TransactionActions;
+}
+
+impl Workload<TransactionProgram> for TransactionGenerator {
+    fn generate(&mut self, arrival: Arrival) -> Option<TransactionProgram> {
+        // Skipped arrivals still consume their draws.
+        while self.drawn < arrival.number {
+            self.draw();
+        }
+        Some(self.draw())
     }
 }
 

@@ -62,11 +62,11 @@ const ANSWERS: u64 = 5;
 impl Interest {
     pub(crate) fn is_over(&self, now: Time, spec: &RunSpec, records: &Records) -> bool {
         let answers = || spec.checks.liveness.map_or(0, |liveness| liveness.operations.min(ANSWERS));
-        // Maelstrom's workloads are judged by their final reads.
-        spec.maelstrom_workload().is_none()
-            && now >= self.enough
+        // A run with overtime is judged by its final reads.
+        now >= self.enough
             && records.answered_in_quiet >= answers()
             && records.audit_finished != Some(false)
+            && !spec.has_overtime()
     }
 }
 

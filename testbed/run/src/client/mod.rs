@@ -1,0 +1,70 @@
+//! One driver runs every client that follows a scenario's workload, as Jepsen's interpreter does.
+//!
+//! ```text
+//! Workload ── operation ─▶ Driver ── operation ─▶ Client ─▶ the system under test
+//!     ▲                     │  ▲                    │
+//!     └────── outcome ──────┤  └─ answer or failure ┘
+//!                           ▼
+//!                        Records
+//! ```
+//!
+//! A [`Client`] only carries operations. Those here need no real process. Those of commands are in `protocol/`.
+
+mod clock;
+mod driver;
+mod failure;
+pub(crate) mod functions;
+mod recording;
+#[cfg(feature = "sql-clients")]
+pub mod sql;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
+
+use contract::Time;
+use program::time::Elapsed;
+
+pub(crate) use self::driver::{Driver, needs_overtime};
+pub use self::failure::Failure;
+use crate::workload::Operation;
+
+/// Carries the operations of one family over one protocol.
+pub(crate) trait Client<O: Operation> {
+    const TIMEOUT: TimeoutRule = TimeoutRule::AnswerFirst;
+
+    /// Whether the system is ready for the load.
+    fn is_ready(&self) -> bool {
+        true
+    }
+
+    /// Carries out an operation. The driver drops the future at the timeout.
+    fn perform(&mut self, operation: &O, turn: Turn) -> impl Future<Output = Result<O::Answer, Failure>>;
+
+    /// The failure of the operation that has just timed out.
+    fn timed_out(&mut self) -> Failure {
+        Elapsed.into()
+    }
+}
+
+/// The timing of one operation.
+#[derive(Clone, Copy)]
+#[cfg_attr(not(feature = "sql-clients"), expect(dead_code, reason = "a program's function does not get it"))]
+pub(crate) struct Turn {
+    /// When it arrived.
+    pub(crate) due: Time,
+    /// The workload's timeout.
+    pub(crate) timeout: Duration,
+}
+
+/// How the workload's timeout applies. A client that was paused may find both an answer and an expired timer.
+#[derive(Clone, Copy)]
+#[cfg_attr(not(supervises), expect(dead_code, reason = "the clients of commands use the other rules"))]
+pub(crate) enum TimeoutRule {
+    /// Such a client takes the answer.
+    AnswerFirst,
+    /// Such a client gives up, and so sends no further request of the operation.
+    TimerFirst,
+    /// Each request of an operation gets the whole [timeout](Driver::timeout), so the operation has no limit of its own.
+    EachRequest,
+}

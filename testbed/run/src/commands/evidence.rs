@@ -1,0 +1,100 @@
+//! Completes the ending of a run with the facts that only commands have: exits, output and lost writes.
+
+use std::rc::Rc;
+
+use contract::kv::{Op, Ret};
+use contract::{Bytes, EventKind, NodeId, Outcome, Time};
+use process::Exit;
+
+use crate::history::records::Records;
+use crate::report::{Ending, FindingKind, Subjects, Violation};
+use crate::services::deployment::Deployment;
+use crate::spec::ClientProtocol;
+
+pub(super) struct Evidence {
+    pub(super) deployment: Rc<Deployment>,
+    pub(super) nodes: u16,
+    /// `None` if the clients are programs of a test.
+    pub(super) protocol: Option<ClientProtocol>,
+}
+
+impl Evidence {
+    pub(super) fn review(&self, ending: Ending, records: &Records, now: Time) -> Ending {
+        match ending {
+            Ending::Violation(violation) => Ending::Violation(self.explain(violation, records, now)),
+            Ending::Passed if !records.invoked.is_empty() && records.answered == 0 => {
+                Ending::Undecided(format!("no operation was answered: {}", self.reason_for_silence(records)))
+            }
+            other => other,
+        }
+    }
+
+    fn explain(&self, mut violation: Violation, records: &Records, now: Time) -> Violation {
+        let Deployment { output, writes, .. } = &*self.deployment;
+        match (violation.kind, self.last_exit()) {
+            (FindingKind::NodeStopped, Some((node, exit))) => {
+                violation = violation.with_shape(exit.code());
+                output.add_last_lines(node.into(), &mut violation);
+                if exit == Exit::Status(0) {
+                    violation.evidence.push("A node's command must stay in the foreground.".to_owned());
+                }
+            }
+            (FindingKind::Liveness, _) => {
+                violation.evidence.push(format!("the last failure: {}", self.reason_for_silence(records)));
+                violation.subjects.output.extend(records.last_failure.clone());
+                for node in (1..=self.nodes).map(NodeId) {
+                    output.add_last_lines(node.into(), &mut violation);
+                }
+            }
+            _ => {}
+        }
+        let involved = involved_values(&violation.subjects, records);
+        writes.borrow().add_losses(&mut violation, &involved, records.violated_at.unwrap_or(now));
+        violation
+    }
+
+    fn last_exit(&self) -> Option<(NodeId, Exit)> {
+        let states = self.deployment.nodes.borrow();
+        let exits = states.iter().filter_map(|(node, state)| Some((*node, state.exit?)));
+        exits.max_by_key(|(_, (at, _))| *at).map(|(node, (_, exit))| (node, exit))
+    }
+
+    /// The last failure of a client, and a hint at the usual mistakes.
+    fn reason_for_silence(&self, records: &Records) -> String {
+        let uses_pipes = self.protocol.is_some_and(|protocol| !protocol.has_port());
+        let why = match (&records.last_failure, self.protocol) {
+            (Some(failure), _) => failure,
+            (None, _) if uses_pipes => return "every one timed out; is each answer flushed?".to_owned(),
+            (None, Some(_)) => "every one timed out",
+            (None, None) => "every one failed",
+        };
+        let addresses =
+            Vec::from_iter(self.deployment.node(NodeId(1)).listening.iter().map(ToString::to_string));
+        match &addresses[..] {
+            [] if uses_pipes => why.to_owned(),
+            [] => format!("{why}; n1 listened on no port"),
+            _ => format!("{why}; n1 listened on {}", addresses.join(" and ")),
+        }
+    }
+}
+
+/// The values that a violation's operations wrote, expected or read. A program's last output may quote values too.
+fn involved_values(subjects: &Subjects, records: &Records) -> Vec<Bytes> {
+    let mut values = Vec::from_iter(subjects.output.iter().map(|line| Bytes::from(line.as_bytes())));
+    for event in records.history.events().iter().filter(|event| subjects.operations.contains(&event.op)) {
+        match &event.kind {
+            EventKind::Invoke(
+                Op::Put { value, .. } | Op::Append { value, .. } | Op::Decide { value, .. },
+            )
+            | EventKind::Return(Outcome::Ok(Ret::Value(Some(value)))) => values.push(value.clone()),
+            EventKind::Invoke(Op::Cas { expected, value, .. }) => {
+                values.extend(expected.iter().chain([value]).cloned())
+            }
+            EventKind::Return(Outcome::Ok(Ret::Pairs(pairs))) => {
+                values.extend(pairs.iter().map(|(_, value)| value.clone()))
+            }
+            _ => {}
+        }
+    }
+    values
+}

@@ -1,0 +1,105 @@
+//! The state of a run's services that outlives the crashes of their nodes.
+
+use std::cell::{RefCell, RefMut};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddrV4;
+use std::path::Path;
+use std::rc::{Rc, Weak};
+use std::time::Duration;
+
+use contract::{NodeId, Time};
+use process::{Exit, Linux, MappedFiles};
+use program::Packet;
+use sim::{DiskEntry, World};
+
+use super::expansion::Expander;
+use super::output::OutputLog;
+use super::writes::WriteLedger;
+use crate::nemesis::{CallTraps, Wake};
+use crate::report::limit::{Exceeded, Unfinished};
+use crate::report::{Ending, GuestReport};
+
+pub(crate) struct Deployment {
+    pub(crate) expander: Expander,
+    /// The world's tasks hold this value. A strong reference would keep them, and their processes, alive for ever.
+    pub(crate) world: Weak<World<Packet>>,
+    pub(crate) traps: Rc<RefCell<CallTraps>>,
+    pub(crate) poll_slack: Duration,
+    pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,
+    pub(crate) output: OutputLog,
+    pub(crate) writes: RefCell<WriteLedger>,
+    pub(crate) report: RefCell<GuestReport>,
+    /// The first reason to end the run before its time.
+    pub(crate) ending: RefCell<Option<Ending>>,
+}
+
+#[derive(Default)]
+pub(crate) struct NodeState {
+    pub(super) is_set_up: bool,
+    pub(super) mapped: MappedFiles,
+    pub(super) linux: Weak<Linux>,
+    /// The addresses on which it has ever accepted TCP.
+    pub(crate) listening: BTreeSet<SocketAddrV4>,
+    /// When and how a process stopped the node, since its last start.
+    pub(crate) exit: Option<(Time, Exit)>,
+    /// Whether a call has met a failing or full disk, since its last start.
+    pub(crate) has_seen_disk_error: bool,
+}
+
+impl Deployment {
+    pub(crate) fn now(&self) -> Time {
+        self.world.upgrade().map_or(Time::ZERO, |world| world.now())
+    }
+
+    pub(crate) fn node(&self, node: NodeId) -> RefMut<'_, NodeState> {
+        RefMut::map(self.nodes.borrow_mut(), |nodes| nodes.entry(node).or_default())
+    }
+
+    /// Makes the harness look at the run. It does that only after an event, and a system call is none.
+    pub(super) fn alert(&self) {
+        self.wake_nemesis(Wake::Alarm);
+    }
+
+    pub(super) fn wake_nemesis(&self, wake: Wake) {
+        if let Some(world) = self.world.upgrade() {
+            world.schedule(world.now(), wake.encode());
+        }
+    }
+
+    pub(crate) fn end(&self, ending: Ending) {
+        self.ending.borrow_mut().get_or_insert(ending);
+        self.alert();
+    }
+
+    pub(super) fn end_at_limit(&self, limit: Exceeded) {
+        self.end(Ending::Limit(Unfinished::during(limit, self.now())));
+    }
+
+    fn disk(&self, node: NodeId) -> Vec<DiskEntry> {
+        self.world.upgrade().expect("faults strike only while the world exists").disk_entries(node)
+    }
+
+    pub(crate) fn before_down(&self, node: NodeId) {
+        self.writes.borrow_mut().before_down(node, &self.disk(node));
+    }
+
+    pub(crate) fn after_down(&self, node: NodeId, lost_power: bool) {
+        self.writes.borrow_mut().after_down(node, self.now(), lost_power, &self.disk(node));
+        let mut state = self.node(node);
+        state.exit = None;
+        state.has_seen_disk_error = false;
+        if lost_power {
+            state.mapped = MappedFiles::default();
+        }
+    }
+
+    /// Writes a core file of each process of the nodes.
+    pub(crate) fn write_cores(&self, folder: &Path) {
+        for (node, state) in self.nodes.borrow().iter() {
+            let path = |program: &str, id| folder.join(format!("{node}.{program}.{id}.core"));
+            if let Some(Err(error)) = state.linux.upgrade().map(|linux| linux.write_cores(path)) {
+                self.report.borrow_mut().core_error = Some(error.to_string());
+            }
+        }
+    }
+}

@@ -1,0 +1,163 @@
+//! The processes of one node or client, from its start to its crash.
+
+use std::cell::{Cell, RefCell};
+use std::collections::VecDeque;
+use std::future::{pending, poll_fn};
+use std::path::Path;
+use std::rc::Rc;
+use std::task::{Poll, Waker};
+
+use contract::{Address, NodeId};
+use process::{Child, Command, Excess, Linux, MappedFiles, Observation, StartError};
+use program::{Node, spawn};
+use serde_json::{Map, Value};
+
+use super::deployment::Deployment;
+use crate::nemesis::Wake;
+use crate::report::limit::{Exceeded, GuestResource};
+
+/// A longer line of output counts as several.
+const LINE_BYTES_MAX: usize = 32 << 10;
+/// The size of the longest answer to an operation. It bounds the memory that a wrong server can take.
+pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 20;
+
+pub(crate) struct GuestMachine {
+    pub(crate) linux: Rc<Linux>,
+    deployment: Rc<Deployment>,
+    address: Address,
+}
+
+/// A command whose output is being read.
+pub(crate) struct GuestProcess {
+    pub(crate) child: Child,
+    /// The lines of JSON that answer operations.
+    answers: RefCell<VecDeque<Map<String, Value>>>,
+    is_output_closed: Cell<bool>,
+    asker: RefCell<Option<Waker>>,
+}
+
+impl GuestMachine {
+    /// Boots the caller's machine. If the host refuses, this ends the run and never returns.
+    pub(crate) async fn boot(deployment: &Rc<Deployment>, mapped: MappedFiles) -> Self {
+        let (address, observed) =
+            (program::who_runs().expect("only a program boots a machine"), Rc::clone(deployment));
+        let observer = Rc::new(move |observation: Observation<'_>| observe(&observed, address, observation));
+        let linux = Rc::new(or_end(deployment, address, Linux::boot(observer, mapped)).await);
+        linux.set_poll_slack(deployment.poll_slack);
+        linux.reveal(&deployment.expander.folder);
+        let (limited, ended) = (Rc::clone(&linux), Rc::clone(deployment));
+        drop(spawn(async move { ended.end_at_limit(exceeded(address, limited.halted().await)) }));
+        Self { linux, deployment: Rc::clone(deployment), address }
+    }
+
+    /// Starts a command. With `answers`, lines of JSON on its standard output are answers to operations.
+    pub(crate) async fn start(&self, command: &Command, answers: bool) -> Rc<GuestProcess> {
+        let process = self.launch(command).await;
+        let (deployment, of_output) = (Rc::clone(&self.deployment), Rc::clone(&process));
+        drop(spawn(async move { of_output.read_output(&deployment, answers).await }));
+        process
+    }
+
+    /// Starts a command, and leaves its standard output to the caller.
+    pub(crate) async fn launch(&self, command: &Command) -> Rc<GuestProcess> {
+        command
+            .arguments
+            .iter()
+            .map(Path::new)
+            .filter(|path| path.is_absolute() && path.is_file())
+            .for_each(|path| self.linux.reveal(path));
+        let child = or_end(&self.deployment, self.address, self.linux.spawn(command)).await;
+        let process = Rc::new(GuestProcess {
+            child,
+            answers: RefCell::default(),
+            is_output_closed: Cell::new(false),
+            asker: RefCell::default(),
+        });
+        let (deployment, of_errors) = (Rc::clone(&self.deployment), Rc::clone(&process));
+        drop(spawn(async move {
+            while let Some(line) = of_errors.child.stderr.line(LINE_BYTES_MAX).await {
+                deployment.record_line(&Node::current(), &line);
+            }
+        }));
+        process
+    }
+}
+
+impl GuestProcess {
+    async fn read_output(&self, deployment: &Deployment, answers: bool) {
+        while let Some(line) =
+            self.child.stdout.line(if answers { ANSWER_BYTES_MAX } else { LINE_BYTES_MAX }).await
+        {
+            let object: Option<Map<String, Value>> =
+                answers.then(|| serde_json::from_str(&line).ok()).flatten();
+            match object.filter(|object| !object.contains_key(super::reports::REPORT_FIELD)) {
+                Some(answer) => self.answers.borrow_mut().push_back(answer),
+                None => deployment.record_line(&Node::current(), &line),
+            }
+            self.asker.take().into_iter().for_each(Waker::wake);
+        }
+        self.is_output_closed.set(true);
+        self.asker.take().into_iter().for_each(Waker::wake);
+    }
+
+    /// Writes a line, and returns the next answer. `None` if the process ends first.
+    pub(crate) async fn ask(&self, line: &str) -> Option<Map<String, Value>> {
+        self.child.stdin.write(format!("{line}\n").as_bytes()).await.ok()?;
+        poll_fn(|context| {
+            let answer = self.answers.borrow_mut().pop_front();
+            self.asker.replace(Some(context.waker().clone()));
+            if answer.is_some() || self.is_output_closed.get() { Poll::Ready(answer) } else { Poll::Pending }
+        })
+        .await
+    }
+}
+
+async fn or_end<T>(deployment: &Deployment, machine: Address, started: Result<T, StartError>) -> T {
+    let error = match started {
+        Ok(started) => return started,
+        Err(StartError::Host(error)) => error.raw_os_error(),
+        Err(_) => None,
+    };
+    deployment.end_at_limit(Exceeded::NotStarted { machine, error });
+    pending().await
+}
+
+fn exceeded(machine: Address, excess: Excess) -> Exceeded {
+    let of = |resource, most| Exceeded::Guest { machine, resource, most };
+    match excess {
+        Excess::Spin { thread, address } => Exceeded::Spin { machine, thread, address },
+        Excess::Threads(most) => of(GuestResource::Threads, most),
+        Excess::Memory(most) => of(GuestResource::Memory, most),
+        Excess::Files(most) => of(GuestResource::Files, most),
+        _ => Exceeded::ProcessLost(machine),
+    }
+}
+
+fn observe(deployment: &Deployment, machine: Address, observation: Observation<'_>) {
+    // Only nodes have a disk.
+    let node = if let Address::Node(node) = machine { node } else { NodeId(0) };
+    match observation {
+        Observation::Intends { thread, call, path } if machine == node.into() => {
+            let sprung = deployment.traps.borrow_mut().on_call(node, thread, call, path);
+            sprung.into_iter().for_each(|fault| deployment.wake_nemesis(Wake::Fault(fault)));
+        }
+        Observation::Write { file, offset, bytes } => {
+            deployment.writes.borrow_mut().write(node, deployment.now(), file, offset, bytes)
+        }
+        Observation::SyncBegins(file) => {
+            deployment.writes.borrow_mut().sync_begins(node, deployment.now(), file)
+        }
+        Observation::SyncEnds(file) => deployment.writes.borrow_mut().sync_ends(node, file),
+        Observation::SyncFails(file) => {
+            deployment.writes.borrow_mut().sync_fails(node, deployment.now(), file)
+        }
+        Observation::DiskError => deployment.node(node).has_seen_disk_error = true,
+        Observation::Listens(address) => _ = deployment.node(node).listening.insert(address),
+        Observation::HostPath(path) => _ = deployment.report.borrow_mut().host_paths.insert(path.to_owned()),
+        Observation::UnsupportedCall(name) => {
+            _ = deployment.report.borrow_mut().unsupported_calls.insert(name.to_owned())
+        }
+        Observation::Progress => deployment.alert(),
+        _ => {}
+    }
+}

@@ -1,0 +1,112 @@
+//! Workloads of *calls*: operations that are a name and JSON values, as in a history file. Those that Maelstrom has
+//! follow its source at `cb7f072`.
+
+pub(super) mod additions;
+pub(crate) mod kafka;
+pub(super) mod register;
+mod shared;
+pub(super) mod stateless;
+pub(super) mod word_count;
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use checker::models::AnyModel;
+use contract::ClientId;
+use rand_chacha::ChaCha8Rng;
+use serde_json::Value;
+use sim::rng::{Keys, Purpose};
+
+pub(crate) use self::shared::SharedKeys;
+use super::table::Family;
+use super::{Arrival, Operation, Workload, call_kinds};
+use crate::spec::plan::WorkloadPlan;
+use crate::spec::{ClientProtocol, MaelstromSpec, RunSpec};
+
+/// An operation, with the fields of a history's events (`docs/history-formats.md`).
+pub(crate) struct Call {
+    pub(crate) f: &'static str,
+    pub(crate) key: Value,
+    pub(crate) value: Value,
+    /// A read changes nothing, so it has failed after any error.
+    pub(crate) is_read: bool,
+    /// The offset in each log at which a `poll` starts, or to which an `assign` seeks. The history omits it.
+    pub(crate) offsets: Option<BTreeMap<String, i64>>,
+}
+
+impl Call {
+    fn new(f: &'static str, value: impl Into<Value>) -> Self {
+        Self { f, key: Value::Null, value: value.into(), is_read: false, offsets: None }
+    }
+
+    fn read() -> Self {
+        Self { is_read: true, ..Self::new("read", Value::Null) }
+    }
+}
+
+impl Operation for Call {
+    type Answer = Value;
+}
+
+pub(crate) type CallWorkload = Box<dyn Workload<Call>>;
+
+/// The inputs of one client's workload.
+pub(crate) struct CallContext {
+    pub(crate) spec: Rc<RunSpec>,
+    pub(crate) me: ClientId,
+    pub(crate) keys: Rc<RefCell<SharedKeys>>,
+}
+
+impl CallContext {
+    /// The workload that the spec gives to the client.
+    pub(crate) fn workload(self) -> CallWorkload {
+        let Some(Family::Calls { create, .. }) = Family::of(&self.plan().kind) else {
+            panic!("a client of calls needs a workload of calls")
+        };
+        create(self)
+    }
+
+    fn plan(&self) -> &WorkloadPlan {
+        self.spec.plan_of(self.me)
+    }
+
+    /// The random numbers of one arrival.
+    fn rng(&self, arrival: Arrival) -> ChaCha8Rng {
+        let mut rng = Keys::new(self.spec.seed).stream(Purpose::new("maelstrom"), self.me.0.into());
+        rng.set_stream(arrival.number);
+        rng
+    }
+}
+
+impl RunSpec {
+    /// The model that judges the history, if the workload is one of calls.
+    pub(crate) fn call_model(&self) -> Option<AnyModel> {
+        let Family::Calls { model, .. } = Family::of(&self.workloads.first()?.kind)? else { return None };
+        Some(AnyModel::named(model).expect("the table of workloads names only the checker's models"))
+    }
+
+    /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
+    pub fn has_overtime(&self) -> bool {
+        self.call_model().is_some()
+    }
+
+    /// Whether the clients, the workload and the nodes agree on the use of Maelstrom's protocol. Those of a scenario
+    /// always do.
+    pub fn agrees_on_maelstrom(&self) -> bool {
+        let speaks =
+            self.system.commands.as_ref().is_some_and(|it| it.client.speaks == ClientProtocol::Maelstrom);
+        let own = self.workloads.iter().filter(|it| call_kinds().contains(&it.kind.as_str())).count();
+        let Some(MaelstromSpec { names, tick, .. }) = &self.maelstrom else { return !speaks && own == 0 };
+        let names_suffice = names.is_empty() || names.len() >= self.world.nodes.into();
+        let is_served =
+            matches!(&self.workloads[..], [it] if own == 1 || it.kind == MaelstromSpec::OWN_WORKLOAD);
+        let ticks = tick.is_none_or(|tick| tick >= MaelstromSpec::TICK_MIN);
+        speaks
+            && is_served
+            && ticks
+            && self.transactions.is_none()
+            && names_suffice
+            && MaelstromSpec::refuse_names(names).is_none()
+    }
+}

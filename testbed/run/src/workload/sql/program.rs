@@ -1,0 +1,264 @@
+//! The statements of one transaction, and the actions that their results stand for.
+//!
+//! A query is recorded as a read of each key that its predicate covers, absent ones too. A phantom is then an ordinary
+//! anti-dependency, as for [range reads](crate::workload::transactions).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use checker::isolation::{lists, registers};
+
+use crate::history::records::TransactionActions;
+use crate::report::Finding;
+use crate::workload::Operation;
+
+type Row = [Option<String>];
+
+/// The text of each value. `None` is `NULL`.
+pub(crate) type Rows = Vec<Vec<Option<String>>>;
+
+pub(crate) fn line(row: &[Option<String>]) -> String {
+    Vec::from_iter(row.iter().map(|value| value.as_deref().unwrap_or("NULL"))).join(" | ")
+}
+
+/// The columns of a query's rows. Each query has the first two.
+const KEY: usize = 0;
+const VALUE: usize = 1;
+const BALANCE: usize = 2;
+const UNIQUE: usize = 2;
+/// It is 1 in the rows that came from an index. The table's own columns precede it.
+const SOURCE: usize = 4;
+
+pub(crate) struct Program {
+    /// Whether the column `v` holds lists. Otherwise it holds registers.
+    pub(crate) has_lists: bool,
+    pub(crate) steps: Vec<Step>,
+    pub(crate) ending: Completion,
+    /// As [`Step::offset`].
+    pub(crate) ending_offset: Duration,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Completion {
+    Commit,
+    Rollback,
+    /// Each step changes the schema, and is a transaction of its own.
+    Autocommit,
+}
+
+pub(crate) struct Step {
+    pub(crate) text: String,
+    pub(crate) meaning: Meaning,
+    /// The step begins no sooner than this after the program's arrival.
+    pub(crate) offset: Duration,
+}
+
+pub(crate) enum Meaning {
+    Nothing,
+    BuildsIndex,
+    /// Appends to a list, or writes a register.
+    Writes {
+        key: u64,
+        value: u64,
+    },
+    /// No other key may be in the result.
+    Reads(Vec<u64>),
+    /// Reads all accounts.
+    SumsAccounts {
+        keys: Vec<u64>,
+        total: i64,
+    },
+    /// Reads all rows from the table, and then from an index those whose `column` is at least `least`.
+    ComparesIndex {
+        keys: Vec<u64>,
+        column: usize,
+        least: i64,
+    },
+}
+
+impl Operation for Program {
+    type Answer = TransactionActions;
+}
+
+impl Program {
+    pub(crate) fn no_actions(&self) -> TransactionActions {
+        match (self.ending, self.has_lists) {
+            (Completion::Autocommit, _) => TransactionActions::Other,
+            (_, true) => TransactionActions::Lists(Vec::new()),
+            (_, false) => TransactionActions::Registers(Vec::new()),
+        }
+    }
+
+    pub(crate) fn possible_writes(&self) -> TransactionActions {
+        let mut actions = self.no_actions();
+        self.steps.iter().for_each(|step| step.record_write(&mut actions));
+        actions
+    }
+}
+
+fn number(row: &Row, column: usize) -> Option<i64> {
+    row.get(column)?.as_ref()?.parse().ok()
+}
+
+impl Step {
+    pub(crate) fn new(text: String, meaning: Meaning) -> Self {
+        Self { text, meaning, offset: Duration::ZERO }
+    }
+
+    fn record_write(&self, actions: &mut TransactionActions) {
+        let Meaning::Writes { key, value } = self.meaning else { return };
+        match actions {
+            TransactionActions::Lists(actions) => actions.push(lists::Action::Append { key, value }),
+            TransactionActions::Registers(actions) => actions.push(registers::Action::Write { key, value }),
+            TransactionActions::Other => unreachable!("a change of the schema writes no key"),
+        }
+    }
+
+    /// Adds the step's actions. Fails if no state of the database could give these rows.
+    pub(crate) fn record(&self, rows: &Rows, actions: &mut TransactionActions) -> Result<(), Finding> {
+        let all = Vec::from_iter(rows.iter().map(Vec::as_slice));
+        let checked = match &self.meaning {
+            Meaning::Nothing | Meaning::BuildsIndex | Meaning::Writes { .. } => {
+                self.record_write(actions);
+                Ok(())
+            }
+            Meaning::Reads(keys) => record_reads(keys, &all, actions),
+            Meaning::SumsAccounts { keys, total } => {
+                record_reads(keys, &all, actions).and(check_total(&all, *total))
+            }
+            Meaning::ComparesIndex { keys, column, least } => {
+                let (of_index, of_table): (Vec<_>, Vec<_>) =
+                    all.iter().partition(|row| number(row, SOURCE) == Some(1));
+                let is_covered = |row: &&Row| number(row, *column).is_some_and(|value| value >= *least);
+                let covered = Vec::from_iter(of_table.iter().copied().filter(is_covered));
+                check_unique(&of_table)
+                    .and(record_reads(keys, &of_table, actions))
+                    .and(check_index(&of_index, &covered))
+            }
+        };
+        checked.map_err(|Breach { check, message }| {
+            Finding::of_run(
+                check,
+                message,
+                [self.text.clone()].into_iter().chain(all.iter().map(|row| line(row))).collect(),
+            )
+        })
+    }
+}
+
+/// A finding without its evidence.
+struct Breach {
+    check: &'static str,
+    message: String,
+}
+
+fn record_reads(keys: &[u64], rows: &[&Row], actions: &mut TransactionActions) -> Result<(), Breach> {
+    let breach = |message: &str| Breach { check: "query-result", message: message.to_owned() };
+    let mut found: BTreeMap<_, _> = keys.iter().map(|key| (*key, None)).collect();
+    for row in rows {
+        let place = number(row, KEY).and_then(|key| found.get_mut(&key.cast_unsigned()));
+        let place = place.ok_or_else(|| breach("a query returned a row that its condition excludes"))?;
+        let words = row.get(VALUE).into_iter().flatten().flat_map(|text| text.split(' '));
+        let values: Result<Vec<u64>, _> = words.map(str::parse).collect();
+        if place.replace(values.map_err(|_| breach("a query returned a value that nobody wrote"))?).is_some()
+        {
+            return Err(breach("a query returned one key twice"));
+        }
+    }
+    for (key, values) in found {
+        let values = values.unwrap_or_default();
+        match actions {
+            TransactionActions::Lists(actions) => actions.push(lists::Action::Read { key, values }),
+            TransactionActions::Registers(actions) => {
+                actions.push(registers::Action::Read { key, value: values.last().copied() })
+            }
+            TransactionActions::Other => unreachable!("a change of the schema reads no key"),
+        }
+    }
+    Ok(())
+}
+
+fn check_total(rows: &[&Row], expected: i64) -> Result<(), Breach> {
+    let total: i128 = rows.iter().filter_map(|row| number(row, BALANCE)).map(i128::from).sum();
+    if total == expected.into() {
+        return Ok(());
+    }
+    Err(Breach {
+        check: "bank",
+        message: format!("a snapshot of all accounts sums up to {total} instead of {expected}"),
+    })
+}
+
+fn check_unique(rows: &[&Row]) -> Result<(), Breach> {
+    for column in [KEY, UNIQUE] {
+        let mut seen = BTreeSet::new();
+        if let Some(value) =
+            rows.iter().filter_map(|row| number(row, column)).find(|value| !seen.insert(*value))
+        {
+            return Err(Breach {
+                check: "unique",
+                message: format!("two rows have {value} in a unique column"),
+            });
+        }
+    }
+    Ok(())
+}
+
+fn check_index(of_index: &[&Row], of_table: &[&Row]) -> Result<(), Breach> {
+    let sorted = |rows: &[&Row]| {
+        let mut rows = Vec::from_iter(
+            rows.iter().map(|row| std::array::from_fn::<_, SOURCE, _>(|column| number(row, column))),
+        );
+        rows.sort();
+        rows
+    };
+    if sorted(of_index) == sorted(of_table) {
+        return Ok(());
+    }
+    let message =
+        format!("an index and its table disagree: they gave {} and {} rows", of_index.len(), of_table.len());
+    Err(Breach { check: "index", message })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The actions, or the name of the failed check. `-` is `NULL`.
+    fn judge(meaning: Meaning, rows: &[&str]) -> String {
+        let row = |row: &&str| row.split(',').map(|it| (it != "-").then(|| it.to_owned())).collect();
+        let mut actions = TransactionActions::Registers(Vec::new());
+        let recorded =
+            Step::new(String::new(), meaning).record(&rows.iter().map(row).collect(), &mut actions);
+        recorded.map_or_else(|finding| finding.check, |()| actions.to_string())
+    }
+
+    #[test]
+    fn query_reads_its_absent_keys_and_no_others() {
+        let reads = |rows| judge(Meaning::Reads(vec![1, 2]), rows);
+        assert_eq!(reads(&["2,7"]), "read key 1 = nothing, read key 2 = 7");
+        for rows in [&["3,7"][..], &["2,7", "2,7"], &["2,x"]] {
+            assert_eq!(reads(rows), "query-result", "{rows:?}");
+        }
+    }
+
+    #[test]
+    fn accounts_must_keep_their_total() {
+        let sums = |rows| judge(Meaning::SumsAccounts { keys: vec![1, 2], total: 10 }, rows);
+        assert_eq!(sums(&["1,-,12", "2,7,-2"]), "read key 1 = nothing, read key 2 = 7");
+        assert_eq!(sums(&["1,-,12"]), "bank");
+    }
+
+    #[test]
+    fn index_must_give_exactly_the_covered_rows() {
+        let compares = |more: &[&str]| {
+            let meaning = Meaning::ComparesIndex { keys: vec![1, 2, 3], column: 3, least: 1 };
+            judge(meaning, &[&["1,5,9,0,0", "2,6,-,1,0"], more].concat())
+        };
+        assert_eq!(compares(&["2,6,-,1,1"]), "read key 1 = 5, read key 2 = 6, read key 3 = nothing");
+        for more in [&[][..], &["2,4,-,1,1"], &["2,6,-,1,1", "2,6,-,1,1"], &["2,6,-,1,1", "1,5,9,0,1"]] {
+            assert_eq!(compares(more), "index", "{more:?}");
+        }
+        assert_eq!(compares(&["2,6,-,1,1", "3,7,9,0,0"]), "unique");
+    }
+}

@@ -1,0 +1,117 @@
+//! The table of workloads. Scenarios, clients, checks and the manual all read it.
+
+use contract::ClientId;
+use contract::kv::Op;
+
+use self::Family::{Calls, KeyValue, Transactions};
+use self::TransactionForm::{Both, Keys, Sql};
+use super::calls::{self, CallContext, CallWorkload};
+use super::sql::statements::Table;
+use super::transactions::{TransactionBody, TransactionGenerator as Generator};
+use super::{Workload, kv, lock};
+use crate::history::records::Recorded::{self, Lists, Registers};
+use crate::history::records::SharedRecords;
+use crate::measure::words::Named;
+use crate::spec::RunSpec;
+
+/// The type of a workload's operations, with the code that generates them.
+#[derive(Clone, Copy)]
+pub(super) enum Family {
+    KeyValue {
+        create: fn(&RunSpec, ClientId, &SharedRecords) -> Box<dyn Workload<Op>>,
+        /// The operations that it needs. `None` if it follows the scenario's `mix`.
+        operations: Option<&'static [&'static str]>,
+    },
+    Transactions {
+        draw: fn(&mut Generator) -> TransactionBody,
+        /// The history for the isolation checker. `None` if the transactions check themselves.
+        recorded: Option<Recorded>,
+        form: TransactionForm,
+    },
+    Calls {
+        create: fn(CallContext) -> CallWorkload,
+        /// The model of `seedbed check` that judges the history.
+        model: &'static str,
+    },
+}
+
+/// Whether transactions run on the keys of a store, as statements on a table, or both.
+#[derive(Clone, Copy)]
+pub(super) enum TransactionForm {
+    Keys,
+    Sql(Table),
+    Both(Table),
+}
+
+macro_rules! workloads {
+    ($($name:literal $about:literal => $family:expr;)*) => {
+        /// The client workloads.
+        pub const WORKLOADS: &[Named] = &[$(Named { name: $name, about: $about },)*];
+        pub(super) const FAMILIES: &[(&str, Family)] = &[$(($name, $family),)*];
+    };
+}
+
+workloads! {
+    "kv" "get, put, append, delete, cas and scan on a few keys, unique values"
+        => KeyValue { create: kv::workload, operations: None };
+    "lock" "locks built on compare-and-set, acquired and released one at a time"
+        => KeyValue { create: lock::workload, operations: Some(lock::OPERATIONS) };
+    "list-append" "transactions that read lists and append to them"
+        => Transactions { draw: Generator::lists, recorded: Some(Lists), form: Both(Table::Lists) };
+    "rw-register" "transactions that read registers and write them"
+        => Transactions { draw: Generator::registers, recorded: Some(Registers), form: Both(Table::Registers) };
+    "write-skew" "transactions that read two lists and append to one of them"
+        => Transactions { draw: Generator::skew, recorded: Some(Lists), form: Both(Table::Lists) };
+    "long-fork" "transactions that append to one list or read two"
+        => Transactions { draw: Generator::fork, recorded: Some(Lists), form: Both(Table::Lists) };
+    "bank" "transactions that move amounts between accounts, or sum them all up"
+        => Transactions { draw: Generator::banking, recorded: None, form: Both(Table::Accounts) };
+    "timestamps" "transactions that only get a start timestamp from the oracle"
+        => Transactions { draw: Generator::nothing, recorded: None, form: Keys };
+    "range-read" "transactions that write registers and scan ranges of them"
+        => Transactions { draw: Generator::ranges, recorded: Some(Registers), form: Keys };
+    "predicate" "SQL transactions that insert rows and select them by a condition"
+        => Transactions { draw: Generator::lists, recorded: Some(Lists), form: Sql(Table::Items) };
+    "index" "SQL writes, index builds, and comparisons of an index with its table"
+        => Transactions { draw: Generator::registers, recorded: Some(Registers), form: Sql(Table::Entries) };
+    "hermitage" "Hermitage's cases of isolation, played in SQL by three clients"
+        => Transactions { draw: Generator::nothing, recorded: Some(Lists), form: Sql(Table::Cases) };
+    "echo" "Maelstrom: each request gets its payload back"
+        => Calls { create: calls::stateless::echo, model: "echo" };
+    "unique-ids" "Maelstrom: nodes generate ids that never repeat"
+        => Calls { create: calls::stateless::unique_ids, model: "unique-ids" };
+    "broadcast" "Maelstrom: each message reaches every node"
+        => Calls { create: calls::additions::broadcast, model: "broadcast" };
+    "g-set" "Maelstrom: an eventually consistent set that only grows"
+        => Calls { create: calls::additions::set, model: "g-set" };
+    "g-counter" "Maelstrom: an eventually consistent counter that only grows"
+        => Calls { create: calls::additions::growing_counter, model: "g-counter" };
+    "pn-counter" "Maelstrom: such a counter that also shrinks"
+        => Calls { create: calls::additions::counter, model: "pn-counter" };
+    "lin-kv" "Maelstrom: read, write and cas on linearizable keys"
+        => Calls { create: calls::register::workload, model: "lin-kv" };
+    "txn-list-append" "Maelstrom: transactions that read lists and append to them"
+        => Calls { create: calls::stateless::list_transactions, model: "txn-list-append" };
+    "txn-rw-register" "Maelstrom: transactions that read registers and write them"
+        => Calls { create: calls::stateless::register_transactions, model: "txn-rw-register" };
+    "kafka" "Maelstrom: logs by key, which clients append to and poll"
+        => Calls { create: calls::kafka::workload, model: "kafka" };
+    "word-count" "jobs for nodes of Maelstrom, on texts in the service slow-kv"
+        => Calls { create: calls::word_count::workload, model: "word-count" };
+}
+
+impl Family {
+    pub(super) fn of(kind: &str) -> Option<Self> {
+        FAMILIES.iter().find(|(name, _)| *name == kind).map(|(_, family)| *family)
+    }
+}
+
+/// The operations of a workload that does not use `mix`.
+pub fn own_operations(kind: &str) -> Option<&'static [&'static str]> {
+    if let KeyValue { operations, .. } = Family::of(kind)? { operations } else { None }
+}
+
+/// The workloads whose operations are a name and JSON values, such as Maelstrom's.
+pub fn call_kinds() -> Vec<&'static str> {
+    FAMILIES.iter().filter(|(_, family)| matches!(family, Calls { .. })).map(|(name, _)| *name).collect()
+}
