@@ -40,7 +40,7 @@ impl Limits {
         Ok(Self { time: args.timeout, memory: args.memory, jobs: jobs as u64 })
     }
 
-    /// The callback for [`testbed::run_spec_within`]. The run must start now and stay on this thread.
+    /// The callback for [`testbed::run_spec_within`]. The run must start now, from this thread.
     pub(crate) fn watch(self) -> impl FnMut() -> Option<Exceeded> {
         let (begun, before) = (Stopwatch::start(), memory::held().unwrap_or_default());
         let mut next = Duration::ZERO;

@@ -48,9 +48,9 @@ pub fn count_memory(held: fn() -> u64) {
     assert!(HELD.set(held).is_ok(), "count_memory was called twice");
 }
 
-/// How many bytes this thread holds; `None` if this program does not count them.
+/// How many bytes the thread of the current run holds; `None` if this program does not count them.
 pub(crate) fn held() -> Option<u64> {
-    HELD.get().map(|held| held())
+    HELD.get().map(|held| testbed::programs::on_run_thread(*held))
 }
 
 /// The memory that the machine or container can spare. Unbounded if the system does not report it.

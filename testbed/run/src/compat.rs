@@ -532,6 +532,8 @@ impl<R: Replica> Watch<R> {
 ///
 /// # Errors
 /// If a limit was reached.
+#[deprecated(note = "use `programs::run_on_own_thread`")]
+#[expect(deprecated, reason = "its setup is not `Sync`")]
 pub fn run_programs(
     plan: &Plan,
     setup: &dyn Fn(&mut Testbed),

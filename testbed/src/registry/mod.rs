@@ -292,7 +292,7 @@ pub fn run_spec_within(
         _ if spec.system.commands.is_some() => commands::run(spec, context, exceeded),
         (Some(setup), Some(program)) => match SetupSummary::of(&setup, &spec.system.options).command {
             Some(command) => commands::run_with_setup(spec, (command, &setup), context, exceeded),
-            None => programs::run(spec, &setup, program.failures, context, exceeded),
+            None => programs::run_on_own_thread(spec, &setup, program.failures, context, exceeded),
         },
         (_, Some(Protocol { launcher: RunLauncher::System(run, _), .. })) => run(spec, context, exceeded),
         _ => panic!("the protocol {} is not registered", spec.system),

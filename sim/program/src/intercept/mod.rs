@@ -79,12 +79,31 @@ impl Shared {
 /// # Panics
 /// If `run` does, or the system grants no thread.
 pub fn on_new_thread<T: Send>(seed: Seed, run: impl FnOnce() -> T + Send) -> T {
+    on_new_thread_while(seed, run, || {})
+}
+
+/// Like [`on_new_thread`]. The caller does `meanwhile` before it waits.
+///
+/// # Panics
+/// If either closure does, or the system grants no thread.
+pub fn on_new_thread_while<T: Send>(
+    seed: Seed,
+    run: impl FnOnce() -> T + Send,
+    meanwhile: impl FnOnce(),
+) -> T {
     std::thread::scope(|scope| {
-        let thread = std::thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, move || {
-            let _guard = thread::simulate(Keys::new(seed).key(Purpose::new("std"), 0));
-            run()
-        });
-        let result = thread.expect("the system should grant a thread for each run").join();
+        let thread = std::thread::Builder::new()
+            .stack_size(STACK_BYTES)
+            .spawn_scoped(scope, move || on_this_thread(seed, run))
+            .expect("the system should grant a thread for each run");
+        meanwhile();
+        let result = thread.join();
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
     })
+}
+
+/// Does `run` with this thread's calls intercepted. Generators that the thread has seeded before keep their state.
+pub fn on_this_thread<T>(seed: Seed, run: impl FnOnce() -> T) -> T {
+    let _guard = is_linked().then(|| thread::simulate(Keys::new(seed).key(Purpose::new("std"), 0)));
+    run()
 }

@@ -74,6 +74,7 @@ impl Drop for ModeGuard {
 pub(crate) fn simulate(key: u64) -> ModeGuard {
     // The first use of the current machine allocates. That must not happen within the allocator's call for the time.
     drop(running());
+    STATE.with(|state| state.requests.iter().for_each(|count| count.set(0)));
     ModeGuard(STATE.with(|state| state.key.replace(Some(key))))
 }
 

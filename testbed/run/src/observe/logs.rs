@@ -14,7 +14,7 @@ use tracing::subscriber::{Interest, NoSubscriber};
 use tracing::{Dispatch, Event, Metadata, Subscriber};
 use tracing_subscriber::filter::{ParseError, Targets};
 
-type LogLineSink = Box<dyn FnMut(&str)>;
+pub(crate) type LogLineSink = Box<dyn FnMut(&str)>;
 
 thread_local! {
     /// Takes whole lines before the run has a world, and from then on lines without time, node and term.
@@ -66,18 +66,9 @@ impl Logging {
     }
 }
 
-/// The logging of a thread, on its way to the thread that carries out the run.
-pub(crate) struct ThreadLogging(Option<LogLineSink>, Dispatch);
-
-impl ThreadLogging {
-    pub(crate) fn take() -> Self {
-        Self(SINK.take(), tracing::dispatcher::get_default(Dispatch::clone))
-    }
-
-    pub(crate) fn during<T>(self, work: impl FnOnce() -> T) -> T {
-        SINK.set(self.0);
-        tracing::dispatcher::with_default(&self.1, work)
-    }
+/// Replaces the receiver of this thread's log lines.
+pub(crate) fn replace_log_sink(sink: Option<LogLineSink>) -> Option<LogLineSink> {
+    SINK.replace(sink)
 }
 
 pub(super) fn begin<M: 'static>(recorder: &Recorder, world: &World<M>, running: fn() -> Option<Address>) {

@@ -12,8 +12,8 @@ use contract::{Address, ClientId, GroupId, NodeId, Outcome, Time};
 use sim::World;
 use timeline::{Detail, Recorder, Text, What};
 
-pub(crate) use self::logs::ThreadLogging;
 pub use self::logs::{BadFilter, Filter, Logging};
+pub(crate) use self::logs::{LogLineSink, replace_log_sink};
 pub use crate::compat::record;
 
 /// Records a stimulus to a node. The text follows the node's name in a sentence.

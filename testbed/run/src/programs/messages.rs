@@ -1,7 +1,8 @@
 //! The words in which reports show a program's messages.
 
+use std::cell::{OnceCell, RefCell};
 use std::fmt;
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 
 use program::{Packet, Part, Segment};
 use sim::World;
@@ -19,20 +20,54 @@ impl Testbed {
     }
 }
 
-pub(super) fn install(world: &World<Packet>, namer: MessageNamer) {
-    world.describe_sent(Box::new(move |packet| {
-        let (packet, namer) = (packet.clone(), Rc::clone(&namer));
-        Rc::new(fmt::from_fn(move |f| {
-            let name = match &packet {
-                Packet::Datagram { data, .. } | Packet::Segment(Segment { part: Part::Data(data), .. }) => {
-                    namer(data)
-                }
-                Packet::Segment(_) => None,
-            };
-            match name {
-                Some(name) => f.write_str(&shown(&name)),
-                None => fmt::Display::fmt(&packet, f),
+/// A packet in a timeline.
+struct SentPacket {
+    packet: Packet,
+    name: OnceCell<String>,
+}
+
+impl fmt::Display for SentPacket {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.name.get() {
+            Some(name) => f.write_str(name),
+            None => self.packet.fmt(f),
+        }
+    }
+}
+
+/// Names the recorded packets at the end of a run. Before that, the user's function could alter the run. After it, the
+/// timeline may leave the function's thread.
+pub(super) struct PacketNames {
+    namer: MessageNamer,
+    sent: Rc<RefCell<Vec<Weak<SentPacket>>>>,
+}
+
+impl PacketNames {
+    pub(super) fn install(world: &World<Packet>, namer: MessageNamer) -> Self {
+        let names = Self { namer, sent: Rc::default() };
+        let sent = Rc::clone(&names.sent);
+        world.describe_sent(Box::new(move |packet| {
+            let sent = &mut *sent.borrow_mut();
+            // A timeline keeps only its latest events, and this list must not outgrow it.
+            if sent.len() == sent.capacity() {
+                sent.retain(|packet| packet.strong_count() > 0);
+                sent.reserve(sent.len());
             }
-        }))
-    }));
+            let packet = Rc::new(SentPacket { packet: packet.clone(), name: OnceCell::new() });
+            sent.push(Rc::downgrade(&packet));
+            packet
+        }));
+        names
+    }
+
+    pub(super) fn resolve(self) {
+        for sent in self.sent.take().iter().filter_map(Weak::upgrade) {
+            if let Packet::Datagram { data, .. } | Packet::Segment(Segment { part: Part::Data(data), .. }) =
+                &sent.packet
+                && let Some(name) = (self.namer)(data)
+            {
+                sent.name.get_or_init(|| shown(&name));
+            }
+        }
+    }
 }

@@ -2,6 +2,15 @@
 //!
 //! A *setup* declares the programs. It is called for each run with an empty [`Testbed`]. The spec, the nemesis, the
 //! records, the history check and the report are the same as for a protocol.
+//!
+//! A program may report its state and its log. A command's lines of JSON become the same calls.
+//!
+//! ```text
+//! Node::publish, appended, committed → NodeReport → ReportInbox → PublishedStates, or ReportedLogs → Watch
+//! ```
+//!
+//! `logs.rs` rebuilds each node's log, and presents its changes as the steps of a replica. So the monitors, the hunt and
+//! the report treat a program like a built-in protocol. The leaks that [`program::intercept`] notices reach the same inbox.
 
 mod client;
 mod leaks;
@@ -37,12 +46,14 @@ pub use self::client::Client;
 use self::ledger::ledger_of;
 pub use self::named::NamedClient;
 pub use self::properties::{PropertyResult, States};
+pub use self::run_thread::{on_run_thread, run_on_own_thread};
 pub use self::summary::SetupSummary;
 use self::system::ProgramCluster;
 pub(crate) use self::system::Supervisor;
 pub use self::versions::{Named, count_versions};
 pub use crate::client::Failure;
 use crate::client::{Driver, functions};
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{run_programs as run_within, versions};
 use crate::harness::Harness;
 use crate::harness::context::{RunContext, RunResult};
@@ -245,13 +256,15 @@ pub fn check_options(setup: &dyn Fn(&mut Testbed), options: &serde_json::Value) 
     Testbed::set_up(setup, options).options.check()
 }
 
-/// Carries out a run of programs. `model` declares the faults that they survive.
+/// Like [`run_on_own_thread`], on the caller's thread. That thread has seeded the generators of `HashMap` and `rand`
+/// already, so a program that depends on them does not repeat.
 ///
 /// # Errors
 /// If a limit was reached.
 ///
 /// # Panics
 /// If the setup names no servers.
+#[deprecated(note = "use `run_on_own_thread`")]
 pub fn run(
     spec: &RunSpec,
     setup: &dyn Fn(&mut Testbed),
@@ -259,7 +272,7 @@ pub fn run(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    run_thread::on_own_thread(spec.seed, || {
+    program::intercept::on_this_thread(spec.seed, || {
         run_on(Harness::new(spec, context, 0, program::who_runs), setup, model, exceeded)
     })
 }

@@ -11,10 +11,11 @@ use sim::fault::Fault;
 use sim::{Event, Injected, World};
 
 use super::machines::LiveMachines;
+use super::messages::PacketNames;
 use super::points::FaultPoints;
 use super::reports::ReportInbox;
 use super::versions::ServerVersions;
-use super::{ClientProgram, Testbed, messages};
+use super::{ClientProgram, Testbed};
 use crate::client::needs_overtime;
 use crate::harness::Harness;
 use crate::harness::system::{SystemUnderTest, inject, node_taken_down};
@@ -61,6 +62,7 @@ pub(super) struct ProgramCluster {
     reports: Rc<ReportInbox>,
     watched: Option<Arc<WatchedRun>>,
     points: Rc<FaultPoints>,
+    packet_names: Option<PacketNames>,
     /// Runs the programs, if they are written for tokio.
     runtime: Option<Runtime>,
     supervisor: Option<Rc<dyn Supervisor>>,
@@ -77,7 +79,7 @@ impl ProgramCluster {
         let config = &spec.world;
         let Testbed { servers, first, later, on_tokio, supervisor, properties, leaks, message_namer, .. } =
             bed;
-        message_namer.into_iter().for_each(|namer| messages::install(&world, namer));
+        let packet_names = message_namer.map(|namer| PacketNames::install(&world, namer));
         let servers = servers.expect("the testbed setup must call `bed.servers(…)`");
         let versions = ServerVersions::new((first, servers), later, config.nodes);
         let (shared, runtime) = if on_tokio {
@@ -102,6 +104,7 @@ impl ProgramCluster {
             reports,
             watched,
             points,
+            packet_names,
             versions,
             program_of_clients,
             machines,
@@ -212,6 +215,9 @@ impl SystemUnderTest for ProgramCluster {
         self.reports.close(&self.shared);
         self.shared.decide(None);
         self.watched = None;
+        if let Some(names) = self.packet_names.take() {
+            names.resolve();
+        }
     }
 
     fn finding_of_panic(&self, panic: &Caught) -> Finding {

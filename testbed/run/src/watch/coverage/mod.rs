@@ -104,6 +104,14 @@ impl Coverage {
         visits.unwrap_or_default().into_values().collect()
     }
 
+    /// Adds the visits that another collector has taken.
+    pub(crate) fn add(&self, visits: Vec<Visit>) {
+        let Some(collector) = &self.0 else { return };
+        for visit in visits {
+            collector.borrow_mut().visits.entry(visit.state).or_insert(visit);
+        }
+    }
+
     pub(crate) fn interest(&self) -> Option<Interest> {
         Some(self.0.as_ref()?.borrow().interest.clone())
     }
