@@ -1,10 +1,12 @@
 //! A failure and the operations that show it.
 
+use std::collections::BTreeSet;
+
 use checker::Violation;
 use checker::isolation::{Anomaly, AnomalyKind};
-use contract::{Bytes, OpId, Time};
+use contract::{Bytes, NodeId, OpId, Time};
 
-use crate::{Event, Timeline, What};
+use crate::{Event, FindingKind, Timeline, What};
 
 /// A failure. Operations are identified by their indices in the timeline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,6 +32,8 @@ pub struct Blame {
     pub order: Vec<usize>,
     /// The keys whose values break the invariant, if a client checked them itself.
     pub keys: Vec<Bytes>,
+    /// The nodes that it accuses.
+    pub nodes: BTreeSet<NodeId>,
 }
 
 impl Blame {
@@ -78,6 +82,18 @@ impl Blame {
     /// The blame for a broken invariant that involves no operation.
     pub fn of_law(law: &str, message: &str) -> Self {
         Self { law: law.to_owned(), message: message.to_owned(), ..Self::default() }
+    }
+
+    /// Adds nodes to those that it accuses.
+    #[must_use]
+    pub fn with_nodes(mut self, nodes: impl IntoIterator<Item = NodeId>) -> Self {
+        self.nodes.extend(nodes);
+        self
+    }
+
+    /// The kind of the failed check.
+    pub fn kind(&self) -> FindingKind {
+        FindingKind::of_check(&self.law)
     }
 
     /// The culprits, then the witnesses.

@@ -34,27 +34,105 @@ pub enum FindingKind {
     Threshold,
 }
 
-/// The name of each check, as in replays and JSON, with its kind.
-const CHECKS: &[(&str, FindingKind)] = &[
-    ("protocol-laws", FindingKind::ForbiddenInput),
-    ("assertion", FindingKind::Assertion),
-    ("node-stopped", FindingKind::NodeStopped),
-    ("output", FindingKind::Output),
-    ("protocol", FindingKind::Protocol),
-    ("leak", FindingKind::Leak),
-    ("liveness", FindingKind::Liveness),
-    ("locks", FindingKind::StuckLock),
-    ("eventually", FindingKind::Convergence),
-    ("expect", FindingKind::Expectation),
-    ("cost", FindingKind::Cost),
-    ("availability", FindingKind::Availability),
-    ("threshold", FindingKind::Threshold),
+/// The name of each check, as in replays and JSON, with its kind and its [headline](headline_of).
+const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
+    // Histories of objects.
+    ("linearizable", FindingKind::Safety, Some("Not linearizable")),
+    ("sequential", FindingKind::Safety, Some("Not sequentially consistent")),
+    ("stale-bounded", FindingKind::Safety, None),
+    ("monotonic-reads", FindingKind::Safety, None),
+    ("monotonic-writes", FindingKind::Safety, None),
+    ("read-your-writes", FindingKind::Safety, None),
+    ("writes-follow-reads", FindingKind::Safety, None),
+    ("eventual", FindingKind::Safety, None),
+    ("kafka", FindingKind::Safety, None),
+    ("echo", FindingKind::Safety, None),
+    ("unique-ids", FindingKind::Safety, None),
+    ("word-count", FindingKind::Safety, None),
+    // Isolation levels.
+    ("read-uncommitted", FindingKind::Safety, None),
+    ("read-committed", FindingKind::Safety, None),
+    ("strong-session-read-committed", FindingKind::Safety, None),
+    ("strong-read-committed", FindingKind::Safety, None),
+    ("monotonic-atomic-view", FindingKind::Safety, None),
+    ("read-atomic", FindingKind::Safety, None),
+    ("causal-cerone", FindingKind::Safety, None),
+    ("causal", FindingKind::Safety, None),
+    ("snapshot-isolation", FindingKind::Safety, None),
+    ("strong-session-snapshot-isolation", FindingKind::Safety, None),
+    ("strong-snapshot-isolation", FindingKind::Safety, None),
+    ("repeatable-read", FindingKind::Safety, None),
+    ("serializable", FindingKind::Safety, Some("Not serializable")),
+    ("strong-session-serializable", FindingKind::Safety, None),
+    ("strict-serializable", FindingKind::Safety, Some("Not strictly serializable")),
+    // Other checks of transactions.
+    ("bank", FindingKind::Safety, Some("The bank's total changed")),
+    ("range-read", FindingKind::Safety, None),
+    ("locks", FindingKind::StuckLock, Some("A lock was never released")),
+    ("timestamps", FindingKind::Safety, Some("A timestamp went back")),
+    ("primary-forgotten", FindingKind::Safety, Some("A transaction's primary key lost its record")),
+    ("sql-error", FindingKind::Safety, None),
+    ("query-result", FindingKind::Safety, None),
+    ("unique", FindingKind::Safety, None),
+    ("index", FindingKind::Safety, None),
+    // Invariants of replicas.
+    ("one-leader-per-term", FindingKind::Safety, Some("Two leaders in one term")),
+    ("log-matching", FindingKind::Safety, Some("Logs differ at the same index and term")),
+    ("state-machine-safety", FindingKind::Safety, Some("Nodes applied different entries")),
+    ("commit-monotonic", FindingKind::Safety, Some("A commit index or a term went back")),
+    ("promises-kept", FindingKind::Safety, Some("An acceptor or a proposer broke its promise")),
+    ("primary-integrity", FindingKind::Safety, Some("A leader lacks a committed entry")),
+    ("leader-completeness", FindingKind::Safety, Some("A leader lacks a committed entry")),
+    ("protocol-laws", FindingKind::ForbiddenInput, Some("A node received input that its protocol forbids")),
+    ("states-equal", FindingKind::Safety, Some("Replicas have different states")),
+    ("stability", FindingKind::Safety, Some("Leadership is not stable")),
+    ("placement", FindingKind::Safety, None),
+    ("acknowledged-durable", FindingKind::Safety, None),
+    ("committed-on-quorum", FindingKind::Safety, None),
+    ("membership-of-log", FindingKind::Safety, None),
+    ("leases-disjoint", FindingKind::Safety, None),
+    ("reads-confirmed", FindingKind::Safety, None),
+    // Programs and commands.
+    ("assertion", FindingKind::Assertion, Some("An assertion failed")),
+    ("asserts", FindingKind::Assertion, Some("An assertion failed")),
+    ("node-stopped", FindingKind::NodeStopped, Some("A node stopped by itself")),
+    ("output", FindingKind::Output, Some("A node printed an error")),
+    ("protocol", FindingKind::Protocol, None),
+    ("leak", FindingKind::Leak, None),
+    ("always", FindingKind::Safety, None),
+    ("eventually", FindingKind::Convergence, None),
+    // Whole runs.
+    ("liveness", FindingKind::Liveness, Some("Too little progress after the faults ended")),
+    ("expect", FindingKind::Expectation, None),
+    ("cost", FindingKind::Cost, Some("A cost budget was exceeded")),
+    ("availability", FindingKind::Availability, None),
+    ("threshold", FindingKind::Threshold, None),
+    // Scripts.
+    ("expected-answer", FindingKind::Safety, Some("An answer is wrong")),
+    ("job-output", FindingKind::Safety, Some("A job's output is wrong")),
 ];
 
 impl FindingKind {
     /// The kind of a check. A name of the user's may follow after a slash, as in `expect/elected`.
     pub fn of_check(check: &str) -> Self {
         let name = check.split_once('/').map_or(check, |(name, _)| name);
-        CHECKS.iter().find(|(known, _)| *known == name).map_or(Self::Safety, |(_, kind)| *kind)
+        row(name).map_or(Self::Safety, |(kind, _)| kind)
     }
+}
+
+/// States what the failure of a check means, if the check has such a sentence.
+pub fn headline_of(check: &str) -> Option<&'static str> {
+    row(check)?.1
+}
+
+/// The name of the scenario's expectation that a check or a signature stands for: `elected` for `expect/elected`.
+pub fn expectation_of(check: &str) -> Option<&str> {
+    let (_, name) = check.split_once('/')?;
+    (FindingKind::of_check(check) == FindingKind::Expectation).then_some(name)
+}
+
+fn row(name: &str) -> Option<(FindingKind, Option<&'static str>)> {
+    // A run's verdict spells an isolation level with spaces.
+    let name = name.replace(' ', "-");
+    CHECKS.iter().find(|(known, ..)| *known == name).map(|(_, kind, headline)| (*kind, *headline))
 }

@@ -25,7 +25,7 @@ use std::rc::Rc;
 use contract::{Address, ClientId, GroupId, NodeId, Time};
 
 pub use crate::blame::Blame;
-pub use crate::check::FindingKind;
+pub use crate::check::{FindingKind, expectation_of, headline_of};
 pub use crate::event::{Band, Event, Operation, Outcome, Text, What};
 pub use crate::holding::{Holding, Lasting, Terms};
 pub use crate::note::{Content, Detail, FileChange, Layout, Note};
@@ -218,6 +218,7 @@ impl Timeline {
     }
 
     /// The nodes that a text names.
+    #[deprecated(note = "use `Blame::nodes` or `Band::nodes`, which do not depend on wording")]
     pub fn nodes_in(&self, text: &str) -> Vec<NodeId> {
         let numbers = text
             .split(|c: char| !c.is_alphanumeric())

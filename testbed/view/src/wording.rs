@@ -5,44 +5,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the failure of each built-in check means.
-const HEADLINES: [(&str, &str); 26] = [
-    ("linearizable", "Not linearizable"),
-    ("sequential", "Not sequentially consistent"),
-    ("serializable", "Not serializable"),
-    ("strict-serializable", "Not strictly serializable"),
-    ("one-leader-per-term", "Two leaders in one term"),
-    ("log-matching", "Logs differ at the same index and term"),
-    ("state-machine-safety", "Nodes applied different entries"),
-    ("commit-monotonic", "A commit index or a term went back"),
-    ("promises-kept", "An acceptor or a proposer broke its promise"),
-    ("primary-integrity", "A leader lacks a committed entry"),
-    ("leader-completeness", "A leader lacks a committed entry"),
-    ("protocol-laws", "A node received input that its protocol forbids"),
-    ("states-equal", "Replicas have different states"),
-    ("stability", "Leadership is not stable"),
-    ("liveness", "Too little progress after the faults ended"),
-    ("assertion", "An assertion failed"),
-    ("asserts", "An assertion failed"),
-    ("node-stopped", "A node stopped by itself"),
-    ("output", "A node printed an error"),
-    ("cost", "A cost budget was exceeded"),
-    ("bank", "The bank's total changed"),
-    ("locks", "A lock was never released"),
-    ("timestamps", "A timestamp went back"),
-    ("primary-forgotten", "A transaction's primary key lost its record"),
-    ("expected-answer", "An answer is wrong"),
-    ("job-output", "A job's output is wrong"),
-];
+use timeline::{expectation_of, headline_of};
 
 /// A verdict as a statement: `Violation of linearizable` becomes `Not linearizable`.
 pub fn headline(verdict: &str) -> String {
     let Some(check) = verdict.strip_prefix("Violation of ") else { return plain(verdict) };
-    if let Some(name) = check.strip_prefix("expect/") {
+    if let Some(name) = expectation_of(check) {
         return format!("Expectation not met: {name}");
     }
-    let known = HEADLINES.iter().find(|(name, _)| *name == check.replace(' ', "-"));
-    known.map_or(verdict, |(_, headline)| headline).to_owned()
+    headline_of(check).unwrap_or(verdict).to_owned()
 }
 
 /// Rounds the times in a text, and drops the padding of the workloads' values.
