@@ -1,5 +1,6 @@
 //! Records the timeline and the log lines of a run. Nothing flows back from the recorder into the run.
 
+mod fault_nodes;
 pub(crate) mod fault_words;
 mod logs;
 pub mod trail;

@@ -7,6 +7,7 @@ use contract::{Address, GroupId, NodeId, Time};
 use sim::{Access, Fate, Fault, Injected, MetadataChange, Sight, Tap};
 use timeline::{Detail, FileChange, Recorder, Timeline, What};
 
+use crate::observe::fault_nodes::struck_nodes;
 use crate::observe::fault_words::describe_fault;
 
 /// The page size of the simulated file system, and the default page size of a B-tree.
@@ -133,15 +134,9 @@ fn note_file(timeline: &mut Timeline, at: Time, node: Address, change: FileChang
     timeline.note(at, (node, GroupId(0)), Detail::File(change, Rc::new(path.to_owned())));
 }
 
-/// The nodes that a fault strikes. A partition strikes those outside its largest group.
+/// The nodes of the timeline that a fault strikes.
 fn struck(timeline: &Timeline, fault: &Fault) -> Vec<NodeId> {
-    let mut nodes = timeline.nodes_in(&fault.to_string());
-    if let Fault::Partition(partition) = fault
-        && let Some(largest) = partition.groups.iter().max_by_key(|group| group.len())
-    {
-        nodes.retain(|node| !largest.contains(node));
-    }
-    nodes
+    struck_nodes(fault).into_iter().filter(|node| (1..=timeline.nodes).contains(&node.0)).collect()
 }
 
 /// The offset of a file's first page that is neither all new nor all old.
