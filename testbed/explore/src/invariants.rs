@@ -67,21 +67,26 @@ impl Invariant {
     }
 }
 
+/// Every state has room for a violation, so it is one pointer.
+pub(crate) type Violation = Arc<ViolationDetails>;
+
 /// A violated invariant, with a description of the violation.
-#[derive(Clone, Debug, PartialEq, Eq, Hash)]
-pub(crate) struct Violation {
+#[derive(Debug, PartialEq, Eq, Hash)]
+pub(crate) struct ViolationDetails {
     pub(crate) invariant: Invariant,
-    pub(crate) message: Arc<str>,
+    /// The nodes that it accuses.
+    pub(crate) nodes: Vec<NodeId>,
+    pub(crate) message: String,
 }
 
-impl fmt::Display for Violation {
+impl fmt::Display for ViolationDetails {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.invariant.name(), self.message)
     }
 }
 
-pub(crate) fn violation(invariant: Invariant, message: impl AsRef<str>) -> Violation {
-    Violation { invariant, message: message.as_ref().into() }
+pub(crate) fn violation(invariant: Invariant, nodes: &[NodeId], message: impl AsRef<str>) -> Violation {
+    Arc::new(ViolationDetails { invariant, nodes: nodes.into(), message: message.as_ref().into() })
 }
 
 /// The history that the invariants need.
@@ -210,18 +215,20 @@ impl LeaderAndCommitHistory {
         if let Some(law) = after.broken {
             return Some(violation(
                 Invariant::ProtocolLaws,
+                &[me],
                 format!("{me} received input that violates {law}"),
             ));
         }
         if after.commit < before.commit {
             let (from, to) = (before.commit, after.commit);
             let message = format!("the commit index of {me} went back from {from} to {to}");
-            return Some(violation(Invariant::CommitMonotonic, message));
+            return Some(violation(Invariant::CommitMonotonic, &[me], message));
         }
         if after.epoch < before.epoch {
             let (from, to) = (before.epoch, after.epoch);
             return Some(violation(
                 Invariant::CommitMonotonic,
+                &[me],
                 format!("the term of {me} went back from {from} to {to}"),
             ));
         }
@@ -238,7 +245,7 @@ impl LeaderAndCommitHistory {
             Ok(index) if self.leaders[index].1 != me => {
                 let other = self.leaders[index].1;
                 let message = format!("{me} became leader of {epoch}, which {other} already led");
-                return Some(violation(Invariant::OneLeader, message));
+                return Some(violation(Invariant::OneLeader, &[me, other], message));
             }
             Ok(_) => {}
             Err(index) => self.leaders.insert(index, (epoch, me)),
@@ -249,7 +256,7 @@ impl LeaderAndCommitHistory {
         };
         let (entry, _) = self.committed.iter().find(lacks)?;
         let message = format!("{me} became leader of {epoch} without the committed entry {}", entry.mark);
-        Some(violation(Invariant::LeaderCompleteness, message))
+        Some(violation(Invariant::LeaderCompleteness, &[me], message))
     }
 
     fn check_commit(&mut self, log: LogShape, me: NodeId, entry: &Entry, epoch: Epoch) -> Option<Violation> {
@@ -265,11 +272,11 @@ impl LeaderAndCommitHistory {
                     known.mark,
                     describe_payload(known)
                 );
-                Some(violation(Invariant::StateMachineSafety, message))
+                Some(violation(Invariant::StateMachineSafety, &[me], message))
             }
             None if index > self.committed.len() => {
                 let message = format!("{me} took {} for committed before what stands before it", entry.mark);
-                Some(violation(Invariant::StateMachineSafety, message))
+                Some(violation(Invariant::StateMachineSafety, &[me], message))
             }
             None => {
                 self.committed.push((entry.clone(), epoch));
@@ -283,7 +290,7 @@ impl LeaderAndCommitHistory {
         let known = self.committed.get(index).is_some_and(|(known, _)| same(log, known, entry));
         let message =
             || format!("{me} installed a snapshot with an entry {} that was not committed", entry.mark);
-        (!known).then(|| violation(Invariant::StateMachineSafety, message()))
+        (!known).then(|| violation(Invariant::StateMachineSafety, &[me], message()))
     }
 }
 
@@ -313,7 +320,7 @@ fn promises_kept<R: Replica>(me: NodeId, nodes: &[Arc<NodeState<R>>]) -> Option<
     let mine = &nodes[me.slot()].acceptor;
     if let Some((promised, ballot)) = mine.broken_promise {
         let message = format!("{me} went back from its promise of {promised} to {ballot}");
-        return Some(violation(Invariant::PromisesKept, message));
+        return Some(violation(Invariant::PromisesKept, &[me], message));
     }
     others(me, nodes).find_map(|(other, node_state)| {
         let theirs = &node_state.acceptor.accepted;
@@ -323,6 +330,7 @@ fn promises_kept<R: Replica>(me: NodeId, nodes: &[Arc<NodeState<R>>]) -> Option<
         let (mark, _) = mine.accepted.iter().find(differs)?;
         Some(violation(
             Invariant::PromisesKept,
+            &[me, other],
             format!("{me} and {other} accepted different values at {mark}"),
         ))
     })
@@ -346,6 +354,6 @@ fn log_matching<R: Replica>(me: NodeId, nodes: &[Arc<NodeState<R>>]) -> Option<V
         let (entry, _) = pairs.find(|(one, two)| one != two)?;
         let last = mine.entries[here].mark;
         let message = format!("{me} and {other} agree at {last} but not on {}", entry.mark);
-        Some(violation(Invariant::LogMatching, message))
+        Some(violation(Invariant::LogMatching, &[me, other], message))
     })
 }

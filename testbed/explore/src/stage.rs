@@ -10,14 +10,14 @@ use crate::bounds::NodeRequest;
 use crate::model::SystemModel;
 use crate::node::{Node, NodeOutput, PeerOutput, ReplicaEvent};
 use crate::state::Action;
-use crate::trace::{Ending, follow_with};
+use crate::trace::follow_with;
 
 pub(crate) fn timeline<R: Replica>(system: &SystemModel<R>, protocol: &str, actions: &[String]) -> Timeline {
     let mut stage = Stage::new(protocol, system.bounds.nodes);
     for me in system.nodes() {
         record_reaction(&mut stage, system, me, |out| Node::begin(&system.config, me, out));
     }
-    let followed = follow_with(system, actions, |before, action| {
+    let (_, last) = follow_with(system, actions, |before, action| {
         stage.step();
         record_action(&mut stage, action);
         if let Some((me, input)) = action.node().zip(action.input()) {
@@ -26,8 +26,9 @@ pub(crate) fn timeline<R: Replica>(system: &SystemModel<R>, protocol: &str, acti
         }
     });
     let mut timeline = stage.recorder.take();
-    if let Ending::Broken { law, message } = &followed.ending {
-        timeline.blame(Blame::of_law(law, message));
+    if let Some(broken) = &last.broken {
+        let blame = Blame::of_law(broken.invariant.name(), &broken.message);
+        timeline.blame(blame.with_nodes(broken.nodes.iter().copied()));
     }
     timeline
 }

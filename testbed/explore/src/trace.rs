@@ -194,24 +194,24 @@ fn follow_possible<R: Replica>(system: &SystemModel<R>, actions: impl Iterator<I
 
 /// Executes actions, given by their texts.
 pub(crate) fn follow<R: Replica>(system: &SystemModel<R>, actions: &[String]) -> Followed {
-    follow_with(system, actions, |_, _| ())
+    follow_with(system, actions, |_, _| ()).0
 }
 
-/// Like `follow`, but passes each executed action and the state before it to `show`.
+/// Like `follow`, but passes each executed action and the state before it to `show`. Also returns the last state.
 pub(crate) fn follow_with<R: Replica>(
     system: &SystemModel<R>,
     actions: &[String],
     mut show: impl FnMut(&SystemState<R>, &Action<R>),
-) -> Followed {
+) -> (Followed, SystemState<R>) {
     let mut state = start(system);
     let mut steps = Vec::new();
     let mut actions = actions.iter();
     loop {
         if let Some(broken) = &state.broken {
-            let (law, message) = (broken.invariant.name().to_owned(), broken.message.to_string());
-            return Followed { steps, ending: Ending::Broken { law, message } };
+            let (law, message) = (broken.invariant.name().to_owned(), broken.message.clone());
+            return (Followed { steps, ending: Ending::Broken { law, message } }, state);
         }
-        let Some(text) = actions.next() else { return Followed { steps, ending: Ending::Holds } };
+        let Some(text) = actions.next() else { return (Followed { steps, ending: Ending::Holds }, state) };
         let mut possible = labelled_actions(system, &state);
         let found = possible.iter().position(|(other, _)| other == text);
         let next = found.and_then(|index| {
@@ -222,7 +222,7 @@ pub(crate) fn follow_with<R: Replica>(
         });
         let Some((node, next)) = next else {
             let possible = possible.into_iter().map(|(text, _)| text).collect();
-            return Followed { steps, ending: Ending::Impossible { possible } };
+            return (Followed { steps, ending: Ending::Impossible { possible } }, state);
         };
         steps.push(step(text.clone(), node, &next));
         state = without_invisible(next);

@@ -75,7 +75,7 @@ impl<R: Replica> SystemModel<R> {
             }
             Err(caught) => {
                 let message = format!("{me} failed at {}: {}", caught.place, caught.message);
-                let out = Err(violation(Invariant::Asserts, message));
+                let out = Err(violation(Invariant::Asserts, &[me], message));
                 NodeTransition {
                     idle: false,
                     is_invisible: false,
@@ -125,7 +125,7 @@ impl<R: Replica> SystemModel<R> {
         });
         if next.broken.is_none() && out.answers.iter().any(|(_, result)| result.is_ok()) {
             let judged = next.clients.value.judge(&self.config.requests);
-            next.broken = judged.map(|message| violation(Invariant::Linearizable, message));
+            next.broken = judged.map(|message| violation(Invariant::Linearizable, &[], message));
         }
     }
 

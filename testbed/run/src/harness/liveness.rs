@@ -5,44 +5,42 @@ use sim::World;
 
 use crate::harness::system::SystemUnderTest;
 use crate::history::records::Records;
-use crate::report::Finding;
+use crate::report::Violation;
 use crate::spec::RunSpec;
 use crate::spec::plan::Core;
 
 const CHECK: &str = "liveness";
 
 /// The first unmet demand at the end of a run.
-pub(crate) fn finding<S: SystemUnderTest>(
+pub(crate) fn violation<S: SystemUnderTest>(
     spec: &RunSpec,
     world: &World<S::Message>,
     records: &Records,
     system: &S,
-) -> Option<Finding> {
+) -> Option<Violation> {
     let liveness = spec.checks.liveness?;
     let tail = liveness.after_heal.as_secs_f64();
-    let (signature, message) = if records.answered_in_quiet < liveness.operations {
+    let violation = if records.answered_in_quiet < liveness.operations {
         let (answered, demanded) = (records.answered_in_quiet, liveness.operations);
         let message = format!(
             "only {answered} operations were answered in the {tail} s after the faults had ended, {demanded} were demanded"
         );
-        (CHECK, message)
+        Violation::new(CHECK, message)
     } else if let Some((kind, at)) = records.progress.as_ref().and_then(|progress| progress.overdue) {
-        (
-            "liveness/progress",
-            format!("no {kind} succeeded from the end of the faults at {} until {at}", spec.quiet_from),
-        )
+        let message =
+            format!("no {kind} succeeded from the end of the faults at {} until {at}", spec.quiet_from);
+        Violation::new(CHECK, message).with_shape("progress")
     } else if let Some(laggard) = laggard(spec, system) {
-        ("liveness/catch-up", format!("{laggard}, {tail} s after the faults had ended"))
+        let message = format!("{laggard}, {tail} s after the faults had ended");
+        Violation::new(CHECK, message).with_shape("catch-up").with_nodes(system.lagging_node())
     } else {
         let sizes = (1..=spec.world.nodes).map(NodeId).map(|node| (world.disk_bytes(node), node));
         let (space, (bytes, node)) =
             spec.recovery.space.zip(sizes.max()).filter(|(space, (bytes, _))| bytes > space)?;
-        ("liveness/space", format!("the files of {node} have {bytes} bytes, and {space} are allowed"))
+        let message = format!("the files of {node} have {bytes} bytes, and {space} are allowed");
+        Violation::new(CHECK, message).with_shape("space").with_nodes([node])
     };
-    Some(Finding {
-        signature: signature.to_owned(),
-        ..Finding::of_run(CHECK, message, system.describe_nodes())
-    })
+    Some(violation.with_evidence(system.describe_nodes()))
 }
 
 /// Whether a longer quiet tail could not change the verdict on progress and catching up.
@@ -74,7 +72,7 @@ pub(crate) fn has_recovered<S: SystemUnderTest>(
     system: &S,
 ) -> bool {
     let has_read_all = spec.transactions.is_none() || records.audit_finished == Some(true);
-    has_read_all && is_settled(spec, records, system) && finding(spec, world, records, system).is_none()
+    has_read_all && is_settled(spec, records, system) && violation(spec, world, records, system).is_none()
 }
 
 fn laggard(spec: &RunSpec, system: &impl SystemUnderTest) -> Option<String> {

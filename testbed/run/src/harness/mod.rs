@@ -225,7 +225,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             Err(_) => Some("An assertion fails"),
         };
         observe::end(&self.recorder, self.world.now(), last_line);
-        let end = end.unwrap_or_else(|panic| Some(Violation::from(system.finding_of_panic(&panic)).into()));
+        let end = end.unwrap_or_else(|panic| Some(system.violation_of_panic(&panic).into()));
         let ending = match end {
             Some(EarlyStopReason::Limit(limit)) => {
                 system.close();
@@ -234,8 +234,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             Some(EarlyStopReason::Ending(ending)) => Some(ending),
             Some(EarlyStopReason::Recovered) => None,
             None if system.owes_progress() => {
-                liveness::finding(&self.spec, &self.world, &self.records.borrow(), &system)
-                    .map(|finding| Ending::Violation(finding.into()))
+                liveness::violation(&self.spec, &self.world, &self.records.borrow(), &system)
+                    .map(Ending::Violation)
             }
             None => {
                 // This system does not guarantee liveness, so do not require the final read of all keys to finish.

@@ -10,7 +10,7 @@ use crate::history::records::Records;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Nemesis};
 use crate::report::panics::Caught;
-use crate::report::{Ending, Finding, Fired, Verdict};
+use crate::report::{Ending, Finding, Fired, Verdict, Violation};
 
 /// The nodes and clients of a run.
 ///
@@ -80,6 +80,11 @@ pub trait SystemUnderTest: FaultTarget {
         None
     }
 
+    /// The member that [`laggard`](Self::laggard) describes, if it describes one.
+    fn lagging_node(&self) -> Option<NodeId> {
+        None
+    }
+
     /// Whether the system promises progress in its present state.
     fn owes_progress(&self) -> bool {
         true
@@ -91,6 +96,11 @@ pub trait SystemUnderTest: FaultTarget {
     /// Turns a panic of a node or a client into a finding.
     fn finding_of_panic(&self, panic: &Caught) -> Finding {
         panic.finding(None, self.now())
+    }
+
+    /// Turns a panic into a violation. It succeeds [`finding_of_panic`](Self::finding_of_panic), which it returns by default.
+    fn violation_of_panic(&self, panic: &Caught) -> Violation {
+        self.finding_of_panic(panic).into()
     }
 
     /// The acknowledged writes that crashes destroyed, a sentence each.

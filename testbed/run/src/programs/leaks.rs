@@ -10,7 +10,7 @@ use contract::Address;
 use program::intercept::{Leak, LeakKind};
 
 use super::Testbed;
-use crate::report::Finding;
+use crate::report::Violation;
 use crate::report::panics::portable_path;
 use crate::text::shown;
 
@@ -20,8 +20,8 @@ const CALLERS_MAX: usize = 3;
 const PLUMBING: [&str; 6] =
     ["std::", "core::", "alloc::", "seedbed_program::", "seedbed_run::", "seedbed_sim::"];
 
-/// The signatures that each system has been warned of in this process.
-static WARNED: Mutex<BTreeSet<(String, String)>> = Mutex::new(BTreeSet::new());
+/// The kinds of leaks that each system has been warned of in this process.
+static WARNED: Mutex<BTreeSet<(String, &str)>> = Mutex::new(BTreeSet::new());
 
 #[derive(Default)]
 pub(super) struct LeakPolicy {
@@ -44,7 +44,7 @@ impl Testbed {
 
 impl LeakPolicy {
     /// Warns of a leak, once for each system and kind. Returns the finding instead, if the policy is strict.
-    pub(super) fn judge(&self, system: &str, machine: Address, leak: &Leak) -> Option<Finding> {
+    pub(super) fn judge(&self, system: &str, machine: Address, leak: &Leak) -> Option<Violation> {
         let (kind, deed, remedy) = match &leak.kind {
             LeakKind::File(path)
                 if absolute(path).is_ok_and(|path| self.allowed.iter().any(|it| path.starts_with(it))) =>
@@ -64,22 +64,18 @@ impl LeakPolicy {
             ),
             _ => ("sleep", "sleeps in real time".to_owned(), "Await `seedbed::time::sleep`."),
         };
-        let signature = format!("leak/{kind}");
-        let is_new = || {
-            WARNED
-                .lock()
-                .unwrap_or_else(PoisonError::into_inner)
-                .insert((system.to_owned(), signature.clone()))
-        };
+        let is_new =
+            || WARNED.lock().unwrap_or_else(PoisonError::into_inner).insert((system.to_owned(), kind));
         if !self.is_strict && !is_new() {
             return None;
         }
         let mut evidence = callers(&leak.backtrace);
         evidence
             .extend([remedy, "To change no code, run the binary with `bed.command(…)`."].map(str::to_owned));
-        let finding = Finding { signature, ..Finding::of_run("leak", format!("{machine} {deed}"), evidence) };
+        let finding =
+            Violation::new("leak", format!("{machine} {deed}")).with_shape(kind).with_evidence(evidence);
         if self.is_strict {
-            return Some(finding);
+            return Some(finding.with_machine(Some(machine)));
         }
         // The test harness would hide `eprintln!` in a test that passes.
         let warning =

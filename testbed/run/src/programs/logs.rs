@@ -10,7 +10,7 @@ use contract::{Effect, Entry, Index, Mark, Membership, NodeId, Observer as _, Pa
 
 use super::replica::{LogRecord, ProgramReplica};
 use crate::measure::Gauges;
-use crate::report::Finding;
+use crate::report::Violation;
 use crate::watch::Watch;
 use crate::watch::audit::{AuditCheck, no_quorum};
 
@@ -99,7 +99,7 @@ impl ReportedLogs {
         !log.is_announced && log.view.last != Mark::ZERO
     }
 
-    pub(super) fn appended(&mut self, node: NodeId, entry: Entry) -> Result<(), Finding> {
+    pub(super) fn appended(&mut self, node: NodeId, entry: Entry) -> Result<(), Violation> {
         self.announce(node);
         let (log, mark) = (&self.nodes[node.slot()], entry.mark);
         if mark.index <= log.start.index || log.get(mark.index) == Some(&entry) {
@@ -109,7 +109,8 @@ impl ReportedLogs {
             // Only a snapshot explains a gap, and a snapshot holds only committed entries.
             let message = || format!("{node} wrote entry {mark} but holds none before it");
             let end = self.committed_at(mark.index.prev());
-            self.install(node, end.ok_or_else(|| Finding::of_monitor("log-matching", message()))?.0);
+            let (end, _) = end.ok_or_else(|| Violation::new("log-matching", message()).with_nodes([node]))?;
+            self.install(node, end);
         }
         let log = &mut self.nodes[node.slot()];
         log.entries.truncate((mark.index.0 - log.start.index.0 - 1) as usize);
@@ -118,7 +119,7 @@ impl ReportedLogs {
         Ok(())
     }
 
-    pub(super) fn committed(&mut self, node: NodeId, mark: Mark) -> Result<(), Finding> {
+    pub(super) fn committed(&mut self, node: NodeId, mark: Mark) -> Result<(), Violation> {
         self.announce(node);
         let effects = match self.committed_at(mark.index) {
             Some((known, _)) if known == mark => Vec::new(),
@@ -126,7 +127,7 @@ impl ReportedLogs {
                 let message = format!("{node} committed {mark}, where {first} had committed {known}");
                 // The timeline must show the commit that the finding is about.
                 self.step(node, mark, &[], |view| view.commit = view.commit.max(mark.index));
-                return Err(Finding::of_monitor("state-machine-safety", message));
+                return Err(Violation::new("state-machine-safety", message).with_nodes([node, first]));
             }
             None => vec![Effect::Commit(self.commit_new_entries(node, mark)?)],
         };
@@ -139,10 +140,14 @@ impl ReportedLogs {
         Ok(())
     }
 
-    pub(super) fn applied(&mut self, node: NodeId, index: Index, hash: u64) -> Result<(), Finding> {
+    pub(super) fn applied(&mut self, node: NodeId, index: Index, hash: u64) -> Result<(), Violation> {
         let (known, first) = *self.states.entry(index).or_insert((hash, node));
         let message = || format!("{node} has another state at index {index} than {first} had there");
-        if known == hash { Ok(()) } else { Err(Finding::of_monitor("states-equal", message())) }
+        if known == hash {
+            Ok(())
+        } else {
+            Err(Violation::new("states-equal", message()).with_nodes([node, first]))
+        }
     }
 
     fn committed_at(&self, index: Index) -> Option<(Mark, NodeId)> {
@@ -150,7 +155,7 @@ impl ReportedLogs {
     }
 
     /// Checks the first report of a commit, and returns the entries that it adds.
-    fn commit_new_entries(&mut self, node: NodeId, mark: Mark) -> Result<Vec<Entry>, Finding> {
+    fn commit_new_entries(&mut self, node: NodeId, mark: Mark) -> Result<Vec<Entry>, Violation> {
         let last = self.committed.last().map_or(Mark::ZERO, |(mark, _)| *mark);
         let holds = |node: NodeId| self.nodes.get(node.slot()).is_some_and(|log| log.holds(mark));
         // A report may lag behind the decision. So any membership counts that may have been in force since the last one.
@@ -168,15 +173,13 @@ impl ReportedLogs {
                 .map(|it| format!("a membership that may count: {it}"))
                 .chain(ends)
                 .collect();
-            return Err(Finding::of_run(
-                AuditCheck::CommittedOnQuorum.name(),
-                no_quorum(node, mark, holders),
-                evidence,
-            ));
+            let violation =
+                no_quorum(node, mark, holders).into_violation(AuditCheck::CommittedOnQuorum.name());
+            return Err(violation.with_evidence(evidence));
         };
         if last.index > holder.start.index && !holder.holds(last) {
             let message = format!("{node} committed {mark}, whose log lacks the committed entry {last}");
-            return Err(Finding::of_monitor("state-machine-safety", message));
+            return Err(Violation::new("state-machine-safety", message).with_nodes([node]));
         }
         let entries = holder.after(last.index)[..(mark.index.0 - last.index.0) as usize].to_vec();
         entries

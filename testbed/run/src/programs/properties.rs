@@ -11,7 +11,7 @@ use program::State;
 use timeline::{Recorder, What};
 
 use super::Testbed;
-use crate::report::{Finding, Verdict};
+use crate::report::{Verdict, Violation};
 use crate::spec::RunSpec;
 use crate::text::shown_up_to;
 
@@ -113,7 +113,7 @@ impl Property {
     }
 
     /// The finding, if the property does not hold now.
-    fn violation(&self, all: &[Publication], now: Time) -> Option<Finding> {
+    fn violation(&self, all: &[Publication], now: Time) -> Option<Violation> {
         let why = (self.check)(all)?;
         let (name, why) = (&self.name, if why.is_empty() { why } else { format!(": {why}") });
         let (check, message) = match self.quantifier {
@@ -132,7 +132,7 @@ impl Property {
                 has_just_changed.map(|previous| format!("{node} before that: {}", text(&**previous))),
             );
         }
-        Some(Finding { signature: format!("{check}/{name}"), ..Finding::of_run(check, message, evidence) })
+        Some(Violation::new(check, message).with_shape(name).with_evidence(evidence))
     }
 }
 
@@ -163,7 +163,7 @@ impl PublishedStates {
     }
 
     /// Replaces a node's state. Returns the finding if that breaks a property.
-    pub(super) fn publish(&self, now: Time, node: NodeId, state: Rc<dyn State>) -> Option<Finding> {
+    pub(super) fn publish(&self, now: Time, node: NodeId, state: Rc<dyn State>) -> Option<Violation> {
         let type_of = |state: &dyn State| (state as &dyn Any).type_id();
         let is_replaced = |it: &Publication| it.node == node && type_of(&*it.state) == type_of(&*state);
         if self.latest.borrow().iter().any(|it| it.node == node && it.state.equals(&*state)) {
@@ -188,7 +188,7 @@ impl PublishedStates {
             let what = if finding.is_some() { What::Prompt(line) } else { What::Log(line) };
             recorder.with(|timeline| timeline.push(now, Some(node.into()), what));
         }
-        finding
+        finding.map(|violation| violation.with_nodes([node]))
     }
 
     pub(super) fn went_down(&self, now: Time, node: NodeId) {
@@ -218,6 +218,7 @@ impl PublishedStates {
         }
         self.late_from?;
         let mut open = self.properties.iter().filter(|it| it.waits_for_healing() && !it.is_met.get());
-        open.find_map(|property| property.violation(&self.latest.borrow(), now)).map(Verdict::Violation)
+        let violation = open.find_map(|property| property.violation(&self.latest.borrow(), now))?;
+        Some(Verdict::Violation(violation.into()))
     }
 }

@@ -7,7 +7,7 @@ use contract::{Address, GroupId, LogShape, NodeId, Observer as _};
 use program::intercept::Leak;
 use program::{NodeReport, Packet, Shared};
 use sim::World;
-use timeline::{Blame, Recorder};
+use timeline::Recorder;
 
 use super::leaks::LeakPolicy;
 use super::logs::ReportedLogs;
@@ -17,7 +17,7 @@ use crate::harness::Harness;
 use crate::measure::Gauges;
 use crate::nemesis::Wake;
 use crate::observe;
-use crate::report::{Finding, Verdict};
+use crate::report::{FindingKind, Verdict, Violation};
 use crate::watch::Watch;
 
 pub(super) struct ReportInbox {
@@ -28,7 +28,7 @@ pub(super) struct ReportInbox {
     logs: RefCell<ReportedLogs>,
     states: PublishedStates,
     leaks: LeakPolicy,
-    finding: RefCell<Option<Finding>>,
+    finding: RefCell<Option<Violation>>,
 }
 
 impl ReportInbox {
@@ -70,7 +70,7 @@ impl ReportInbox {
 
     fn receive(&self, node: NodeId, report: NodeReport) {
         // The run ends at its next event. Reports after a violation would only blame its consequences.
-        if self.finding().is_some() {
+        if self.violation().is_some() {
             return;
         }
         let logs = || self.logs.borrow_mut();
@@ -81,7 +81,7 @@ impl ReportInbox {
             NodeReport::Applied(index, hash) => logs().applied(node, index, hash).err(),
             _ => None,
         };
-        finding.or_else(|| self.watch.finding()).into_iter().for_each(|finding| self.fail(finding));
+        finding.or_else(|| self.watch.violation()).into_iter().for_each(|finding| self.fail(finding));
     }
 
     fn permits(&self, machine: Address, leak: &Leak) -> bool {
@@ -89,22 +89,22 @@ impl ReportInbox {
         finding.map(|finding| self.fail(finding)).is_none()
     }
 
-    fn fail(&self, finding: Finding) {
+    fn fail(&self, finding: Violation) {
         if self.finding.borrow().is_none() {
-            self.recorder.with(|timeline| timeline.blame(Blame::of_law(&finding.check, &finding.message)));
+            self.recorder.with(|timeline| timeline.blame(finding.blame()));
             self.finding.replace(Some(finding));
             // The harness looks for findings only after an event, and a program may cause none.
             self.world.schedule(self.world.now(), Wake::Alarm.encode());
         }
     }
 
-    pub(super) fn finding(&self) -> Option<Finding> {
-        self.finding.borrow().clone().or_else(|| self.watch.finding())
+    pub(super) fn violation(&self) -> Option<Violation> {
+        self.finding.borrow().clone().or_else(|| self.watch.violation())
     }
 
     /// The finding of a leak, which may have caused a panic by failing its call.
-    pub(super) fn leak(&self) -> Option<Finding> {
-        self.finding.borrow().clone().filter(|finding| finding.check == "leak")
+    pub(super) fn leak(&self) -> Option<Violation> {
+        self.finding.borrow().clone().filter(|finding| finding.kind == FindingKind::Leak)
     }
 
     pub(super) fn last_verdict(&self) -> Option<Verdict> {

@@ -23,7 +23,7 @@ use crate::history::records::SharedRecords;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Stop, Wake};
 use crate::report::panics::Caught;
-use crate::report::{Ending, Finding, Fired, Verdict};
+use crate::report::{Ending, Fired, Verdict, Violation};
 use crate::spec::RunSpec;
 
 const NO_TOKIO_NET: [&str; 2] = [
@@ -172,7 +172,7 @@ impl SystemUnderTest for ProgramCluster {
         match self.supervisor.as_ref().and_then(|supervisor| supervisor.ending()) {
             // After a limit or bad input, the nodes' reports prove nothing.
             Some(ending) if ending.violation().is_none() => Some(ending),
-            other => self.reports.finding().map(|finding| Ending::Violation(finding.into())).or(other),
+            other => self.reports.violation().map(Ending::Violation).or(other),
         }
     }
 
@@ -220,13 +220,14 @@ impl SystemUnderTest for ProgramCluster {
         }
     }
 
-    fn finding_of_panic(&self, panic: &Caught) -> Finding {
-        let who =
-            program::who_panicked().map(|node| match node.id().and_then(|node| self.versions.name(node)) {
-                Some(version) => format!("{node} as {version}"),
-                None => node.to_string(),
-            });
-        let mut finding = panic.finding(who, self.world.now());
+    fn violation_of_panic(&self, panic: &Caught) -> Violation {
+        let machine = program::who_panicked();
+        let node = machine.as_ref().and_then(|machine| machine.id());
+        let who = machine.map(|machine| match node.and_then(|node| self.versions.name(node)) {
+            Some(version) => format!("{machine} as {version}"),
+            None => machine.to_string(),
+        });
+        let mut finding = Violation::from(panic.finding(who, self.world.now())).with_nodes(node);
         // Tokio advises to call `enable_io`. But the runtime is ours, and real sockets would leave the simulation.
         if panic.message.contains("`enable_io`") {
             finding.message.truncate(finding.message.len() - panic.message.len());

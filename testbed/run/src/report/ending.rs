@@ -62,9 +62,17 @@ impl Violation {
         self
     }
 
+    /// Adds a machine to its subjects, if that is a node.
+    pub fn with_machine(self, machine: Option<contract::Address>) -> Self {
+        match machine {
+            Some(contract::Address::Node(node)) => self.with_nodes([node]),
+            _ => self,
+        }
+    }
+
     /// Its mark in a timeline.
     pub(crate) fn blame(&self) -> Blame {
-        Blame::of_law(&self.check, &self.message)
+        Blame::of_law(&self.check, &self.message).with_nodes(self.subjects.nodes.iter().copied())
     }
 }
 
@@ -79,6 +87,11 @@ impl Finding {
     /// The kind of its check.
     pub fn kind(&self) -> FindingKind {
         FindingKind::of_check(&self.check)
+    }
+
+    /// Whether its signature tells it apart from other findings of its check.
+    pub fn has_shape(&self) -> bool {
+        self.signature != self.check
     }
 }
 

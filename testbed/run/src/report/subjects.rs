@@ -11,13 +11,24 @@ use serde::{Deserialize, Serialize};
 #[non_exhaustive]
 pub struct Subjects {
     /// The nodes that it accuses.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub nodes: BTreeSet<NodeId>,
     /// The operations that show it, if the history of an object does.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub operations: BTreeSet<OpId>,
     /// The last lines of the commands that it concerns, in the programs' own words.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<String>,
     /// The losses on commands' disks that may have caused it.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<DataLoss>,
+}
+
+impl Subjects {
+    /// Whether it names nothing.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// Data that a node lost when it went down.

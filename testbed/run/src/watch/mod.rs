@@ -21,12 +21,12 @@ use contract::{
     Observer, OpId, Profile, Rejection, Replica, RequestId, Role, Time, Token, View, WireSize,
 };
 use smallvec::SmallVec;
-use timeline::{Blame, Detail, Recorder, Timeline};
+use timeline::{Detail, Recorder, Timeline};
 
 use self::audit::Audit;
 use self::coverage::{Coverage, GroupCoverage};
 use self::losses::LostWriteDetector;
-use self::monitor::{Monitor, MonitorSet};
+use self::monitor::{Breach, Monitor, MonitorSet};
 use self::placement::PlacementMonitor;
 use self::replica_progress::GroupProgress;
 use self::stability::{Connectivity, StabilityMonitor};
@@ -34,7 +34,7 @@ use crate::history::order::{OperationOrder, RequestOf};
 use crate::history::records::Records;
 pub use crate::measure::counts::Seen;
 use crate::observe;
-use crate::report::Finding;
+use crate::report::{Finding, Violation};
 use crate::spec::RunSpec;
 use crate::spec::plan::{Event, Predicate};
 
@@ -53,7 +53,7 @@ const UNSEEN: View = View {
 struct GroupMonitoringState<R: Replica> {
     monitors: MonitorSet,
     stability: StabilityMonitor,
-    finding: Option<Finding>,
+    finding: Option<Violation>,
     seen: Seen,
     failed_transfers: u64,
     last_leader: Option<NodeId>,
@@ -162,8 +162,8 @@ impl<R: Replica> Watch<R> {
 
     #[inline]
     fn audit(&self, check: impl FnOnce(&mut Audit<R>) -> Option<audit::Violation>) {
-        if let Some((check, message)) = self.audit.as_ref().and_then(|audit| check(&mut audit.borrow_mut())) {
-            self.report_violation(&mut self.state.borrow_mut().finding, check.name(), message);
+        if let Some((check, breach)) = self.audit.as_ref().and_then(|audit| check(&mut audit.borrow_mut())) {
+            self.report_violation(&mut self.state.borrow_mut().finding, check.name(), breach);
         }
     }
 
@@ -210,8 +210,8 @@ impl<R: Replica> Watch<R> {
             self.cover(|replicas| replicas.founded_by(assignment.founders.clone()));
             PlacementMonitor::new(assignment)
         });
-        if let Err(message) = monitor.assigned(assignment.replica) {
-            self.report_violation(&mut state.finding, placement::NAME, message);
+        if let Err(breach) = monitor.assigned(assignment.replica) {
+            self.report_violation(&mut state.finding, placement::NAME, breach);
         }
     }
 
@@ -300,6 +300,12 @@ impl<R: Replica> Watch<R> {
     /// The first violation, if any.
     #[inline]
     pub fn finding(&self) -> Option<Finding> {
+        self.violation().map(Finding::from)
+    }
+
+    /// The first violation with its subjects, if any.
+    #[inline]
+    pub fn violation(&self) -> Option<Violation> {
         self.state.borrow().finding.clone()
     }
 
@@ -408,17 +414,18 @@ impl<R: Replica> Watch<R> {
         acts
     }
 
-    fn check_monitors(&self, check: impl Fn(&mut dyn Monitor<R>) -> Result<(), monitor::Broken>) {
+    fn check_monitors(&self, check: impl Fn(&mut dyn Monitor<R, Breach>) -> Result<(), Breach>) {
         let state = &mut *self.state.borrow_mut();
-        state.monitors.check(check, |name, message| self.report_violation(&mut state.finding, name, message));
+        state.monitors.check(check, |name, breach| self.report_violation(&mut state.finding, name, breach));
     }
 
     #[cold]
-    fn report_violation(&self, first: &mut Option<Finding>, invariant: &str, message: String) {
+    fn report_violation(&self, first: &mut Option<Violation>, invariant: &str, breach: Breach) {
+        let violation = breach.into_violation(invariant);
         // Record the violation on the timeline now, not when the run stops. The run handles one more event first, so
         // the timeline could then blame that event's node.
-        self.record(|timeline, _| timeline.blame(Blame::of_law(invariant, &message)));
-        first.get_or_insert_with(|| Finding::of_monitor(invariant, message));
+        self.record(|timeline, _| timeline.blame(violation.blame()));
+        first.get_or_insert(violation);
     }
 }
 
@@ -463,8 +470,8 @@ impl<R: Replica> Observer<R> for Watch<R> {
         self.cover(|replicas| replicas.stepped(node, before, after, effects));
         if (before.role, before.epoch) != (after.role, after.epoch) {
             let state = &mut *self.state.borrow_mut();
-            if let Err(message) = state.stability.stepped(self.now(), node, before, after) {
-                self.report_violation(&mut state.finding, stability::NAME, message);
+            if let Err(breach) = state.stability.stepped(self.now(), node, before, after) {
+                self.report_violation(&mut state.finding, stability::NAME, breach);
             }
         }
         let elected =
@@ -521,8 +528,8 @@ impl<R: Replica> Observer<R> for Watch<R> {
             if let Some(order) = &mut state.order {
                 order.applied(entry);
             }
-            if let Some(Err(message)) = state.placement.as_mut().map(|monitor| monitor.applied(entry)) {
-                self.report_violation(&mut state.finding, placement::NAME, message);
+            if let Some(Err(breach)) = state.placement.as_mut().map(|monitor| monitor.applied(entry)) {
+                self.report_violation(&mut state.finding, placement::NAME, breach);
             }
         }
         self.check_monitors(|monitor| monitor.applied(node, entry));

@@ -7,6 +7,8 @@ use std::collections::BTreeSet;
 use contract::placement::Assignment;
 use contract::{Entry, GroupId, NodeId, Payload};
 
+use super::monitor::Breach;
+
 pub(crate) const NAME: &str = "placement";
 
 pub(crate) struct PlacementMonitor {
@@ -27,21 +29,26 @@ impl PlacementMonitor {
         }
     }
 
-    pub(crate) fn assigned(&self, replica: NodeId) -> Result<(), String> {
+    pub(crate) fn assigned(&self, replica: NodeId) -> Result<(), Breach> {
         match self.deleted.contains(&replica) {
-            true => Err(format!(
-                "replica {replica} of {} starts again, without the state that was deleted",
-                self.group
-            )),
+            true => {
+                let message = format!(
+                    "replica {replica} of {} starts again, without the state that was deleted",
+                    self.group
+                );
+                Err(Breach::new([replica], message))
+            }
             false => Ok(()),
         }
     }
 
-    pub(crate) fn applied(&mut self, entry: &Entry) -> Result<(), String> {
+    pub(crate) fn applied(&mut self, entry: &Entry) -> Result<(), Breach> {
         self.has_served |= entry.command().is_some();
         match &entry.payload {
             Payload::Membership(members) if members.voters.len() < self.voters => {
-                Err(format!("{} began with {} voters, and now has only {members}", self.group, self.voters))
+                let message =
+                    format!("{} began with {} voters, and now has only {members}", self.group, self.voters);
+                Err(Breach::new(members.all(), message))
             }
             _ => Ok(()),
         }

@@ -11,7 +11,7 @@ use contract::{Epoch, NodeId, Role, Time, View};
 
 use crate::nemesis::Nemesis;
 use crate::spec::plan::{Kind, Length};
-use crate::watch::monitor::Broken;
+use crate::watch::monitor::Breach;
 
 /// The monitor's name.
 pub const NAME: &str = "stability";
@@ -84,7 +84,7 @@ impl StabilityMonitor {
         node: NodeId,
         before: &View,
         after: &View,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         if before.role == Role::Leader
             && after.role != Role::Leader
             && self.connectivity.connected.contains(&node)
@@ -92,10 +92,11 @@ impl StabilityMonitor {
         {
             (self.deposed, self.last_deposed) = (self.deposed + 1, now);
             if self.deposed == TIMES {
-                return Err(format!(
+                let message = format!(
                     "{node} stopped leading {} although it reaches a quorum; that happened {TIMES} times with no new fault",
                     before.epoch
-                ));
+                );
+                return Err(Breach::new([node], message));
             }
         }
         let is_new = after.epoch > self.epoch;
@@ -107,10 +108,11 @@ impl StabilityMonitor {
             let terms_started = self.terms_started.entry(node).or_default();
             *terms_started += 1;
             if *terms_started == TIMES {
-                return Err(format!(
+                let message = format!(
                     "{node} started {TIMES} terms, up to {}, although it hears no quorum",
                     after.epoch
-                ));
+                );
+                return Err(Breach::new([node], message));
             }
         }
         Ok(())

@@ -18,7 +18,7 @@ use run::nemesis::{FaultTarget, Nemesis, SharedAlarms, Stop, Wake};
 use run::panics::Caught;
 use run::plan::{Event as NodeEvent, Kind};
 use run::records::{Records, SharedRecords};
-use run::report::{Finding, Storage, Verdict};
+use run::report::{Ending, FindingKind, Storage, Violation};
 use run::stability::{self, Connectivity};
 use run::watch::{Seen, Watch};
 use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
@@ -41,9 +41,6 @@ use crate::transaction::operator::maintenance_tasks;
 type PacketOf<R> = node::PacketOf<R, AnyService>;
 type Env<R> = SimEnv<PacketOf<R>>;
 type Server<R> = node::Server<R, AnyService, ServerEngine, Env<R>>;
-
-/// The monitor whose findings are about a message.
-const LAWS: &str = "protocol-laws";
 
 /// The servers and clients of a run.
 struct ProtocolCluster<R: Replica> {
@@ -80,18 +77,18 @@ impl<R: Replica> ProtocolCluster<R> {
     #[cold]
     fn deliver_and_name(&mut self, node: NodeId, from: Address, message: PacketOf<R>) {
         let Some(server) = &self.servers[node.slot()] else { return };
-        let had_no_finding = self.finding().is_none();
+        let had_no_finding = self.ending().is_none();
         server.on_packet(from, message.clone());
-        if had_no_finding && self.finding().is_some_and(|finding| finding.check == LAWS) {
+        if had_no_finding && self.ending().as_ref().is_some_and(is_about_input) {
             self.input = Some(format!("; {from} sent it: {message}"));
         }
     }
 
     #[cold]
-    fn finding_of(&self, watch: &Watch<R>) -> Option<Finding> {
-        let mut finding = watch.finding()?;
-        finding.message.extend(self.input.clone());
-        Some(finding)
+    fn ending_of(&self, watch: &Watch<R>) -> Option<Ending> {
+        let mut violation = watch.violation()?;
+        violation.message.extend(self.input.clone());
+        Some(Ending::Violation(violation))
     }
 
     /// The replica counters of all groups.
@@ -219,8 +216,8 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
     }
 
     #[inline(always)]
-    fn finding(&self) -> Option<Finding> {
-        self.finding_of(self.watches.all().iter().find(|watch| watch.has_finding())?)
+    fn ending(&self) -> Option<Ending> {
+        self.ending_of(self.watches.all().iter().find(|watch| watch.has_finding())?)
     }
 
     fn measure(&self, sample: &mut Sample) {
@@ -256,7 +253,11 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
     }
 
     fn laggard(&self) -> Option<String> {
-        self.first_laggard()
+        Some(self.first_laggard()?.description)
+    }
+
+    fn lagging_node(&self) -> Option<NodeId> {
+        self.first_laggard()?.node
     }
 
     fn owes_progress(&self) -> bool {
@@ -282,8 +283,10 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
         self.watches.close();
     }
 
-    fn finding_of_panic(&self, panic: &Caught) -> Finding {
-        panic.finding(self.world.acting().map(|who| who.to_string()), self.world.now())
+    fn violation_of_panic(&self, panic: &Caught) -> Violation {
+        let who = self.world.acting();
+        let finding = panic.finding(who.map(|who| who.to_string()), self.world.now());
+        Violation::from(finding).with_machine(who)
     }
 
     fn lost_writes(&self) -> Vec<String> {
@@ -437,12 +440,16 @@ pub fn run<R: Replica>(
     let mut repeat = RunContext::default();
     repeat.keep_history = context.keep_history;
     let result = run_once::<R>(spec, protocol.clone(), context, is_watched, exceeded)?;
-    let needs_input = matches!(&result.report.verdict, Verdict::Violation(finding) if finding.check == LAWS);
-    if !needs_input || is_watched || is_hunted {
+    if !is_about_input(&result.ending) || is_watched || is_hunted {
         return Ok(result);
     }
     let named = run_once::<R>(spec, protocol, repeat, true, exceeded).ok();
     Ok(named.filter(|named| named.report.digest == result.report.digest).unwrap_or(result))
+}
+
+/// Whether a run ended because of a message that a replica received.
+fn is_about_input(ending: &Ending) -> bool {
+    ending.violation().is_some_and(|violation| violation.kind == FindingKind::ForbiddenInput)
 }
 
 /// Alerts the nemesis when an engine's flush reaches a condition.

@@ -35,21 +35,30 @@ impl QuietTail {
     }
 }
 
+/// A member or a membership change that is behind.
+pub(super) struct Laggard {
+    /// `None` for a membership change.
+    pub(super) node: Option<NodeId>,
+    pub(super) description: String,
+}
+
 impl<R: Replica> ProtocolCluster<R> {
-    pub(super) fn first_laggard(&self) -> Option<String> {
+    pub(super) fn first_laggard(&self) -> Option<Laggard> {
         let targets = self.tail.targets.iter().flatten();
         (0..).map(GroupId).zip(targets).find_map(|(group, target)| self.laggard_of(group, *target))
     }
 
-    fn laggard_of(&self, group: GroupId, target: Index) -> Option<String> {
+    fn laggard_of(&self, group: GroupId, target: Index) -> Option<Laggard> {
         let members = self.members(group);
         if members.is_joint() {
-            return Some(format!("{group} is still changing its members to {members}"));
+            let description = format!("{group} is still changing its members to {members}");
+            return Some(Laggard { node: None, description });
         }
         self.live_servers().filter(|(_, server)| server.failure().is_none()).find_map(|(node, server)| {
             let replica = server.replica(group).filter(|replica| members.contains(*replica))?;
+            let laggard = |description| Laggard { node: Some(node), description };
             let Some(view) = server.view(group) else {
-                return Some(format!("{node} is still reading its disk"));
+                return Some(laggard(format!("{node} is still reading its disk")));
             };
             // A witness applies nothing.
             let reached = match members.is_witness(replica) {
@@ -57,7 +66,7 @@ impl<R: Replica> ProtocolCluster<R> {
                 false => self.watches.of(group).applied_and_log_length(node, view.last.index).0,
             };
             (reached < target)
-                .then(|| format!("{node} has reached only index {reached} of {target} in {group}"))
+                .then(|| laggard(format!("{node} has reached only index {reached} of {target} in {group}")))
         })
     }
 

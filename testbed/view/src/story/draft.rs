@@ -200,12 +200,12 @@ impl<'a> Draft<'a> {
         }
     }
 
-    /// The nodes that the failure names, or else the node of the failing step.
+    /// The nodes that the failure accuses, or else the node of the failing step.
     pub(super) fn accused(&self) -> Vec<Address> {
-        // A failure that names operations quotes keys and values, which could be mistaken for nodes.
-        let blame = self.timeline.blame.iter().filter(|blame| blame.culprits.is_empty());
-        let named =
-            Vec::from_iter(blame.flat_map(|blame| self.timeline.nodes_in(&blame.message)).map(Address::from));
+        let nodes = self.timeline.blame.iter().flat_map(|blame| &blame.nodes).copied();
+        // The id of a placed replica need not be that of a node.
+        let nodes = nodes.filter(|node| (1..=self.timeline.nodes).contains(&node.0));
+        let named = Vec::from_iter(nodes.map(Address::from));
         let failing = self.steps[self.failing()].who.filter(|who| matches!(who, Address::Node(_)));
         if named.is_empty() { Vec::from_iter(failing) } else { named }
     }
@@ -221,5 +221,37 @@ impl<'a> Draft<'a> {
             Content::Membership(it) => format!("the membership `{it}`"),
             _ => "a no-op".to_owned(),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use contract::NodeId;
+    use timeline::{Blame, FindingKind, Stage};
+
+    use super::*;
+
+    fn accused(blame: Blame) -> Vec<Address> {
+        let stage = Stage::new("test", 3);
+        stage.step();
+        stage.prompt(NodeId(1), "times out".to_owned());
+        let mut timeline = stage.recorder.take();
+        timeline.blame(blame);
+        Draft::of(&timeline).accused()
+    }
+
+    #[test]
+    fn rewording_a_failure_changes_neither_its_kind_nor_the_accused() {
+        for message in ["n2 stopped", "the second node stopped", "liveness: the key n3 is lost"] {
+            let blame = Blame::of_law("node-stopped", message).with_nodes([NodeId(2)]);
+            assert_eq!(blame.kind(), FindingKind::NodeStopped, "{message}");
+            assert_eq!(accused(blame), [NodeId(2).into()], "{message}");
+        }
+    }
+
+    #[test]
+    fn failure_without_a_node_of_the_cluster_accuses_the_node_of_the_failing_step() {
+        let blame = Blame::of_law("placement", "n3 is wrong").with_nodes([NodeId(9)]);
+        assert_eq!(accused(blame), [NodeId(1).into()]);
     }
 }

@@ -40,7 +40,7 @@ use std::ops::RangeInclusive;
 
 use contract::{Address, GroupId, LogShape, NodeId, Time};
 use serde::Serialize;
-use timeline::{Blame, Holding, Timeline, What};
+use timeline::{Blame, FindingKind, Holding, Timeline, What};
 
 use self::draft::Draft;
 use self::rank::Importance;
@@ -136,7 +136,7 @@ fn explain(draft: &mut Draft<'_>, blame: &Blame) {
     let mut named = Vec::from_iter(blame.operations());
     let has_replicas = draft.timeline.groups() > 0;
     // These checks judge the whole run at its end, so the last event has nothing to do with the failure.
-    if blame.law == "liveness" || blame.law.starts_with("expect/") {
+    if matches!(blame.kind(), FindingKind::Liveness | FindingKind::Expectation) {
         named = operations::of_shared_lock(draft);
         match named.is_empty() {
             true => stall::tell(draft),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contract::{Index, LogShape, Membership, NodeId, Replica, View};
 
 use super::ledger::{EntryId, Ledger};
-use crate::watch::monitor::Broken;
+use crate::watch::monitor::Breach;
 
 pub(super) struct CommitHistory {
     /// The highest commit index that any replica has had.
@@ -17,10 +17,12 @@ pub(super) struct CommitHistory {
 }
 
 /// Describes a commit without a quorum.
-pub(crate) fn no_quorum(node: NodeId, mark: contract::Mark, holders: impl Iterator<Item = NodeId>) -> Broken {
-    let names = Vec::from_iter(holders.map(|node| node.to_string()));
+pub(crate) fn no_quorum(node: NodeId, mark: contract::Mark, holders: impl Iterator<Item = NodeId>) -> Breach {
+    let nodes = Vec::from_iter(holders);
+    let names = Vec::from_iter(nodes.iter().map(NodeId::to_string));
     let holders = if names.is_empty() { "no node".to_owned() } else { names.join(", ") };
-    format!("{node} committed {mark}, which is durable on {holders} and so on no quorum")
+    let message = format!("{node} committed {mark}, which is durable on {holders} and so on no quorum");
+    Breach::new(nodes.into_iter().chain([node]), message)
 }
 
 impl CommitHistory {
@@ -45,7 +47,7 @@ impl CommitHistory {
         node: NodeId,
         ledger: &Ledger<R>,
         commit: Index,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         if commit <= self.commit {
             return Ok(());
         }
@@ -62,7 +64,7 @@ impl CommitHistory {
         checked
     }
 
-    fn check_quorum<R: Replica>(&self, node: NodeId, ledger: &Ledger<R>, index: Index) -> Result<(), Broken> {
+    fn check_quorum<R: Replica>(&self, node: NodeId, ledger: &Ledger<R>, index: Index) -> Result<(), Breach> {
         let Some(entry) = ledger.get(index) else { return Ok(()) };
         // A leader of Raft counts by the latest membership in its log, and one of ZAB by the one before the entry.
         let later = ledger.memberships.range(index..).map(|(_, membership)| membership);
@@ -82,16 +84,17 @@ impl CommitHistory {
         ledger: &Ledger<R>,
         view: &View,
         in_force: &Membership,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         let open = ledger.memberships.last_key_value();
         let open = open.filter(|(index, _)| **index > view.commit && ledger.shape == LogShape::Chain);
         let of_log = open.map_or_else(|| self.membership_at(view.commit), |(_, membership)| membership);
         if in_force.voters == of_log.voters {
             return Ok(());
         }
-        Err(format!(
+        let message = format!(
             "{node} has the members {in_force} in force, but its log up to {} says {of_log}",
             view.last
-        ))
+        );
+        Err(Breach::new(in_force.all().chain(of_log.all()).chain([node]), message))
     }
 }

@@ -7,7 +7,7 @@ use contract::{
     Replica, Token, View,
 };
 
-use crate::watch::monitor::{Broken, fingerprint};
+use crate::watch::monitor::{Breach, fingerprint};
 
 /// The token of the records that a restart has found. All others are higher.
 const RECOVERED: Token = Token(0);
@@ -81,17 +81,16 @@ impl<R: Replica> Ledger<R> {
         view: &View,
         records: &[R::Record],
         applied: Mark,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         let before = std::mem::replace(self, Self::new(self.shape));
         self.served = applied.index;
         records.iter().for_each(|record| _ = self.write(record, RECOVERED));
         self.truncate(view.last.index);
         (self.durable_epoch, self.written_epoch) = (before.durable_epoch, view.epoch);
         if view.epoch < before.durable_epoch {
-            return Err(format!(
-                "{node} restarted in {}, although {} was durable",
-                view.epoch, before.durable_epoch
-            ));
+            let message =
+                format!("{node} restarted in {}, although {} was durable", view.epoch, before.durable_epoch);
+            return Err(Breach::new([node], message));
         }
         let last = before.entries.values().rfind(|entry| entry.token <= before.durable);
         let is_kept = |old: &&WrittenEntry| {
@@ -100,13 +99,16 @@ impl<R: Replica> Ledger<R> {
                 || self.get(old.mark.index).is_some_and(|entry| entry.id == old.id)
         };
         match last.filter(|old| !is_kept(old)) {
-            Some(old) => Err(format!("{node} restarted without the entry {}, which was durable", old.mark)),
+            Some(old) => {
+                let message = format!("{node} restarted without the entry {}, which was durable", old.mark);
+                Err(Breach::new([node], message))
+            }
             None => Ok(()),
         }
     }
 
     /// Follows the writes of one event, and checks its messages.
-    pub(super) fn stepped(&mut self, node: NodeId, view: &View, effects: &[Effect<R>]) -> Result<(), Broken> {
+    pub(super) fn stepped(&mut self, node: NodeId, view: &View, effects: &[Effect<R>]) -> Result<(), Breach> {
         if effects.iter().any(|effect| matches!(effect, Effect::Persist { .. } | Effect::Install { .. })) {
             self.written_epoch = view.epoch;
         }
@@ -129,7 +131,8 @@ impl<R: Replica> Ledger<R> {
                     if let Some(what) =
                         R::acknowledgement(message).and_then(|it| self.volatile(it, *after, view.epoch))
                     {
-                        checked = Err(format!("{node} sent `{message}` to {to} before {what} was durable"));
+                        let message = format!("{node} sent `{message}` to {to} before {what} was durable");
+                        checked = Err(Breach::new([node, *to], message));
                     }
                 }
                 _ => {}

@@ -14,7 +14,7 @@ use self::commits::CommitHistory;
 pub(crate) use self::commits::no_quorum;
 use self::ledger::Ledger;
 use self::reads::ReadAudit;
-use crate::watch::monitor::Broken;
+use crate::watch::monitor::Breach;
 
 /// An invariant of the audit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -63,7 +63,7 @@ pub(crate) struct Audit<R: Replica> {
     reads: ReadAudit,
 }
 
-pub(crate) type Violation = (AuditCheck, Broken);
+pub(crate) type Violation = (AuditCheck, Breach);
 
 impl<R: Replica> Audit<R> {
     /// The audit with those of the named monitors that are its checks, if there are any.
@@ -136,7 +136,7 @@ impl<R: Replica> Audit<R> {
     }
 
     /// The first failure of a check that was asked for.
-    fn violation<const N: usize>(&self, results: [(AuditCheck, Result<(), Broken>); N]) -> Option<Violation> {
+    fn violation<const N: usize>(&self, results: [(AuditCheck, Result<(), Breach>); N]) -> Option<Violation> {
         let mut failures = results.into_iter().filter_map(|(check, result)| Some((check, result.err()?)));
         failures.find(|(check, _)| self.checks.contains(check))
     }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use contract::{Effect, Epoch, Index, Membership, NodeId, Replica, RequestId, Role, View};
 
-use crate::watch::monitor::Broken;
+use crate::watch::monitor::Breach;
 
 /// Counts the messages and reads that the group's replicas have received.
 type Tick = u64;
@@ -70,7 +70,7 @@ impl ReadAudit {
         node: NodeId,
         replica: &impl Replica,
         view: &View,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         // An election alone does no harm. In Multi-Paxos, an outdated membership can elect a leader that decides nothing.
         if view.role == Role::Leader && view.commit > self.commit {
             self.led = self.led.max(Some((view.epoch, node)));
@@ -78,9 +78,13 @@ impl ReadAudit {
         self.commit = self.commit.max(view.commit);
         let has_input = std::mem::take(&mut self.nodes[node.slot()].has_input);
         match self.led {
-            Some((epoch, leader)) if epoch > view.epoch && has_input && replica.holds_lease() => Err(
-                format!("{node} holds a lease in {}, although {leader} has committed in {epoch}", view.epoch),
-            ),
+            Some((epoch, leader)) if epoch > view.epoch && has_input && replica.holds_lease() => {
+                let message = format!(
+                    "{node} holds a lease in {}, although {leader} has committed in {epoch}",
+                    view.epoch
+                );
+                Err(Breach::new([node, leader], message))
+            }
             _ => Ok(()),
         }
     }
@@ -91,7 +95,7 @@ impl ReadAudit {
         replica: &R,
         view: &View,
         effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         let NodeContacts { echoed, reads, membership: before, .. } = &mut self.nodes[node.slot()];
         let (membership, mut checked) = (replica.membership(), Ok(()));
         for effect in effects {
@@ -107,10 +111,11 @@ impl ReadAudit {
                 && !before.is_quorum(confirms);
             if is_unconfirmed {
                 let heard = Membership::of(membership.all().filter(|member| confirms(*member)));
-                checked = Err(format!(
+                let message = format!(
                     "{node} served a read in {} that only {heard} had confirmed, of the members {membership}",
                     view.epoch
-                ));
+                );
+                checked = Err(Breach::new(membership.all().chain([node]), message));
             }
         }
         // The comparison is slow, and a follower that needs a quorum cannot lead after its next event.

@@ -2,26 +2,26 @@
 
 use contract::{Effect, NodeId, Replica, View};
 
-use super::{Broken, Monitor};
+use super::{Breach, Monitor};
 
 pub(super) struct CommitMonotonicMonitor;
 
-impl<R: Replica> Monitor<R> for CommitMonotonicMonitor {
+impl<R: Replica> Monitor<R, Breach> for CommitMonotonicMonitor {
     fn stepped(
         &mut self,
         node: NodeId,
         before: &View,
         after: &View,
         _effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         if after.commit < before.commit {
-            return Err(format!(
-                "the commit index of {node} went back from {} to {}",
-                before.commit, after.commit
-            ));
+            let message =
+                format!("the commit index of {node} went back from {} to {}", before.commit, after.commit);
+            return Err(Breach::new([node], message));
         }
         if after.epoch < before.epoch {
-            return Err(format!("the term of {node} went back from {} to {}", before.epoch, after.epoch));
+            let message = format!("the term of {node} went back from {} to {}", before.epoch, after.epoch);
+            return Err(Breach::new([node], message));
         }
         Ok(())
     }

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 
 use super::by_index::LogIndexMap;
 use super::log::{LogAppendError, LogTerms};
-use super::{Broken, Monitor, fingerprint};
+use super::{Breach, Monitor, fingerprint};
 
 /// One entry that some log holds or held.
 #[derive(Clone, Copy)]
@@ -32,7 +32,7 @@ impl LogMatchingMonitor {
         Self { known: LogIndexMap::new(nodes), logs: vec![LogTerms::empty(); nodes] }
     }
 
-    fn write(&mut self, node: NodeId, record: &impl JournalRecord) -> Result<(), Broken> {
+    fn write(&mut self, node: NodeId, record: &impl JournalRecord) -> Result<(), Breach> {
         let log = &mut self.logs[node.slot()];
         if let Some(mark) = record.log_start() {
             log.start_after(mark);
@@ -42,16 +42,18 @@ impl LogMatchingMonitor {
         match self.logs[node.slot()].write(entry) {
             Ok(before) => self.compare(node, entry, before),
             Err(LogAppendError::BelowStart) => {
-                Err(format!("{node} wrote entry {} below the start of its log", entry.mark))
+                let message = format!("{node} wrote entry {} below the start of its log", entry.mark);
+                Err(Breach::new([node], message))
             }
             Err(LogAppendError::AfterGap) => {
-                Err(format!("{node} wrote entry {} but holds none before it", entry.mark))
+                let message = format!("{node} wrote entry {} but holds none before it", entry.mark);
+                Err(Breach::new([node], message))
             }
         }
     }
 
     #[inline]
-    fn compare(&mut self, node: NodeId, entry: &Entry, before: Option<Epoch>) -> Result<(), Broken> {
+    fn compare(&mut self, node: NodeId, entry: &Entry, before: Option<Epoch>) -> Result<(), Breach> {
         // Once all nodes have compacted an index, the monitor forgets it. Skip such an index: its entry was already
         // checked when it was first written.
         let Some(known) = self.known.at(entry.mark.index) else { return Ok(()) };
@@ -62,20 +64,24 @@ impl LogMatchingMonitor {
             return Ok(());
         };
         if other.hash != mine.hash {
-            return Err(format!("{node} and {} hold different commands at {}", other.first, entry.mark));
+            let message = format!("{node} and {} hold different commands at {}", other.first, entry.mark);
+            return Err(Breach::new([node, other.first], message));
         }
         match (mine.before, other.before) {
-            (Some(mine), Some(others)) if mine != others => Err(format!(
-                "{node} and {} hold the same entry {} after entries of {mine} and {others}",
-                other.first, entry.mark
-            )),
+            (Some(mine), Some(others)) if mine != others => {
+                let message = format!(
+                    "{node} and {} hold the same entry {} after entries of {mine} and {others}",
+                    other.first, entry.mark
+                );
+                Err(Breach::new([node, other.first], message))
+            }
             _ => Ok(()),
         }
     }
 }
 
-impl<R: Replica> Monitor<R> for LogMatchingMonitor {
-    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
+impl<R: Replica> Monitor<R, Breach> for LogMatchingMonitor {
+    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Breach> {
         let log = LogTerms::before(records);
         self.known.set_start(node, log.start());
         self.logs[node.slot()] = log;
@@ -88,7 +94,7 @@ impl<R: Replica> Monitor<R> for LogMatchingMonitor {
         _before: &View,
         _after: &View,
         effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         for effect in effects {
             if let Effect::Persist { records, .. } = effect {
                 for record in records {

@@ -4,6 +4,7 @@
 //! To add one: a file here that implements [`Monitor`], a line in `testbed::registry::MONITORS` and
 //! its constructor in the table below.
 
+mod breach;
 mod by_index;
 mod commit_monotonic;
 mod log;
@@ -17,15 +18,19 @@ mod states_equal;
 
 use contract::{Batch, Effect, Entry, Index, LogShape, Mark, NodeId, Payload, Replica, View};
 
+pub(crate) use self::breach::Breach;
+use self::breach::MessageMonitor;
 use crate::hash::{mix, mix_bytes};
 
 /// Describes a broken invariant.
 pub type Broken = String;
 
 /// Watches the replicas of a run. All methods return `Ok` by default.
-pub trait Monitor<R: Replica> {
+///
+/// `E` describes a broken invariant.
+pub trait Monitor<R: Replica, E = Broken> {
     /// A replica started from the records on its disk.
-    fn started(&mut self, _node: NodeId, _view: &View, _records: &[R::Record]) -> Result<(), Broken> {
+    fn started(&mut self, _node: NodeId, _view: &View, _records: &[R::Record]) -> Result<(), E> {
         Ok(())
     }
     /// Called after a replica has handled an event, before the effects run. It is skipped for events that change
@@ -36,7 +41,7 @@ pub trait Monitor<R: Replica> {
         _before: &View,
         _after: &View,
         _effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), E> {
         Ok(())
     }
     /// A node's service is about to write the changes of the entry at `index`.
@@ -47,15 +52,15 @@ pub trait Monitor<R: Replica> {
         _node: NodeId,
         _index: Index,
         _families: &[Vec<(Vec<u8>, Vec<u8>)>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), E> {
         Ok(())
     }
     /// A node's service applied an entry.
-    fn applied(&mut self, _node: NodeId, _entry: &Entry) -> Result<(), Broken> {
+    fn applied(&mut self, _node: NodeId, _entry: &Entry) -> Result<(), E> {
         Ok(())
     }
     /// A node's service state was replaced by a snapshot.
-    fn installed(&mut self, _node: NodeId, _snapshot: Mark) -> Result<(), Broken> {
+    fn installed(&mut self, _node: NodeId, _snapshot: Mark) -> Result<(), E> {
         Ok(())
     }
 }
@@ -70,7 +75,7 @@ macro_rules! monitors {
         pub fn by_name<R: Replica>(name: &str, $nodes: usize) -> Option<Box<dyn Monitor<R>>> {
             let $log = R::LOG;
             match name {
-                $($name => Some(Box::<$type>::new($create?)),)*
+                $($name => Some(Box::new(MessageMonitor::<$type>($create?))),)*
                 _ => None,
             }
         }
@@ -89,11 +94,11 @@ macro_rules! monitors {
             #[inline(always)]
             pub(crate) fn check<R: Replica>(
                 &mut self,
-                check: impl Fn(&mut dyn Monitor<R>) -> Result<(), Broken>,
-                mut report: impl FnMut(&str, Broken),
+                check: impl Fn(&mut dyn Monitor<R, Breach>) -> Result<(), Breach>,
+                mut report: impl FnMut(&str, Breach),
             ) {
-                $(if let Some(monitor) = &mut self.$module && let Err(message) = check(monitor) {
-                    report($name, message);
+                $(if let Some(monitor) = &mut self.$module && let Err(breach) = check(monitor) {
+                    report($name, breach);
                 })*
             }
         }

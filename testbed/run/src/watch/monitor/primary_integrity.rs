@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use contract::{Effect, Entry, Epoch, JournalRecord, Mark, NodeId, Replica, Role, View};
 
 use super::log::LogTerms;
-use super::{Broken, Monitor};
+use super::{Breach, Monitor};
 
 pub(super) struct PrimaryIntegrityMonitor {
     logs: Vec<LogTerms>,
@@ -26,11 +26,12 @@ impl PrimaryIntegrityMonitor {
         Self { logs: vec![LogTerms::empty(); nodes], committed: BTreeMap::new(), leading: vec![None; nodes] }
     }
 
-    fn require_entry(&self, leader: NodeId, epoch: Epoch, mark: Mark) -> Result<(), Broken> {
+    fn require_entry(&self, leader: NodeId, epoch: Epoch, mark: Mark) -> Result<(), Breach> {
         if self.logs[leader.slot()].may_hold(mark) {
             return Ok(());
         }
-        Err(format!("{leader} leads {epoch} and lacks the entry {mark}, which is committed"))
+        let message = format!("{leader} leads {epoch} and lacks the entry {mark}, which is committed");
+        Err(Breach::new([leader], message))
     }
 
     fn wrote(
@@ -38,7 +39,7 @@ impl PrimaryIntegrityMonitor {
         node: NodeId,
         record: &impl JournalRecord,
         leads: Option<Epoch>,
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         if let Some(mark) = record.log_start() {
             self.logs[node.slot()].start_after(mark);
         }
@@ -58,7 +59,7 @@ impl PrimaryIntegrityMonitor {
 
     /// Records entries that a node in the term `within` reported as committed.
     #[inline]
-    fn commit(&mut self, within: Epoch, entries: &[Entry]) -> Result<(), Broken> {
+    fn commit(&mut self, within: Epoch, entries: &[Entry]) -> Result<(), Breach> {
         let Some(mark) = entries.iter().map(|entry| entry.mark).max() else { return Ok(()) };
         let known = self.committed.entry(within).or_insert(Mark::ZERO);
         if mark <= *known {
@@ -72,8 +73,8 @@ impl PrimaryIntegrityMonitor {
     }
 }
 
-impl<R: Replica> Monitor<R> for PrimaryIntegrityMonitor {
-    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
+impl<R: Replica> Monitor<R, Breach> for PrimaryIntegrityMonitor {
+    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Breach> {
         self.leading[node.slot()] = None;
         self.logs[node.slot()] = LogTerms::before(records);
         records.iter().try_for_each(|record| self.wrote(node, record, None))
@@ -85,7 +86,7 @@ impl<R: Replica> Monitor<R> for PrimaryIntegrityMonitor {
         _before: &View,
         after: &View,
         effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         let leads = (after.role == Role::Leader).then_some(after.epoch);
         if self.leading[node.slot()] != leads {
             self.leading[node.slot()] = None;

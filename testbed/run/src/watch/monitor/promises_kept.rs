@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use contract::{Effect, Epoch, Index, JournalRecord, NodeId, Replica, View};
 
-use super::{Broken, Monitor, fingerprint};
+use super::{Breach, Monitor, fingerprint};
 
 pub(super) struct PromisesKeptMonitor {
     promised: Vec<Epoch>,
@@ -23,7 +23,7 @@ impl PromisesKeptMonitor {
         Self { promised: vec![Epoch::ZERO; nodes], values: BTreeMap::new(), starts: vec![Index::ZERO; nodes] }
     }
 
-    fn wrote(&mut self, node: NodeId, record: &impl JournalRecord) -> Result<(), Broken> {
+    fn wrote(&mut self, node: NodeId, record: &impl JournalRecord) -> Result<(), Breach> {
         if let Some(start) = record.log_start() {
             self.starts[node.slot()] = start.index;
             self.discard_purged_slots();
@@ -31,19 +31,24 @@ impl PromisesKeptMonitor {
         let promised = &mut self.promised[node.slot()];
         if let Some(ballot) = record.promised() {
             if ballot < *promised {
-                return Err(format!("{node} took its promise of {promised} back for {ballot}"));
+                let message = format!("{node} took its promise of {promised} back for {ballot}");
+                return Err(Breach::new([node], message));
             }
             *promised = ballot;
         }
         let (Some(mark), Some(entry)) = (record.accepted(), record.entry()) else { return Ok(()) };
         if mark.epoch < *promised {
-            return Err(format!("{node} accepted {mark}, below its promise of {promised}"));
+            let message = format!("{node} accepted {mark}, below its promise of {promised}");
+            return Err(Breach::new([node], message));
         }
         *promised = mark.epoch;
         let hash = fingerprint(&entry.payload);
         match *self.values.entry((mark.index, mark.epoch)).or_insert((hash, node)) {
             (other, _) if other == hash => Ok(()),
-            (_, first) => Err(format!("{node} and {first} accepted different values at {mark}")),
+            (_, first) => {
+                let message = format!("{node} and {first} accepted different values at {mark}");
+                Err(Breach::new([node, first], message))
+            }
         }
     }
 
@@ -55,8 +60,8 @@ impl PromisesKeptMonitor {
     }
 }
 
-impl<R: Replica> Monitor<R> for PromisesKeptMonitor {
-    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
+impl<R: Replica> Monitor<R, Breach> for PromisesKeptMonitor {
+    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Breach> {
         self.promised[node.slot()] = Epoch::ZERO;
         records.iter().try_for_each(|record| self.wrote(node, record))
     }
@@ -67,7 +72,7 @@ impl<R: Replica> Monitor<R> for PromisesKeptMonitor {
         _before: &View,
         _after: &View,
         effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         for effect in effects {
             if let Effect::Persist { records, .. } = effect {
                 records.iter().try_for_each(|record| self.wrote(node, record))?;

@@ -3,20 +3,20 @@
 
 use contract::{Effect, NodeId, Replica, View};
 
-use super::{Broken, Monitor};
+use super::{Breach, Monitor};
 
 pub(super) struct ReportedViolationMonitor;
 
-impl<R: Replica> Monitor<R> for ReportedViolationMonitor {
+impl<R: Replica> Monitor<R, Breach> for ReportedViolationMonitor {
     fn stepped(
         &mut self,
         node: NodeId,
         _before: &View,
         after: &View,
         _effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         match after.broken {
-            Some(law) => Err(format!("{node} received input that violates {law}")),
+            Some(law) => Err(Breach::new([node], format!("{node} received input that violates {law}"))),
             None => Ok(()),
         }
     }

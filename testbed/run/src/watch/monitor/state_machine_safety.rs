@@ -3,7 +3,7 @@
 use contract::{Effect, Entry, JournalRecord, LogShape, Mark, NodeId, Replica, View};
 
 use super::by_index::LogIndexMap;
-use super::{Broken, Monitor, fingerprint};
+use super::{Breach, Monitor, fingerprint};
 
 pub(super) struct StateMachineSafetyMonitor {
     log: LogShape,
@@ -23,8 +23,8 @@ impl StateMachineSafetyMonitor {
     }
 }
 
-impl<R: Replica> Monitor<R> for StateMachineSafetyMonitor {
-    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Broken> {
+impl<R: Replica> Monitor<R, Breach> for StateMachineSafetyMonitor {
+    fn started(&mut self, node: NodeId, _view: &View, records: &[R::Record]) -> Result<(), Breach> {
         self.written(node, records.iter());
         Ok(())
     }
@@ -35,7 +35,7 @@ impl<R: Replica> Monitor<R> for StateMachineSafetyMonitor {
         _before: &View,
         _after: &View,
         effects: &[Effect<R>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         for effect in effects {
             if let Effect::Persist { records, .. } = effect {
                 self.written(node, records.iter());
@@ -44,7 +44,7 @@ impl<R: Replica> Monitor<R> for StateMachineSafetyMonitor {
         Ok(())
     }
 
-    fn applied(&mut self, node: NodeId, entry: &Entry) -> Result<(), Broken> {
+    fn applied(&mut self, node: NodeId, entry: &Entry) -> Result<(), Breach> {
         let Some(applied) = self.applied.at(entry.mark.index) else { return Ok(()) };
         let own = fingerprint(&entry.payload);
         let (mark, hash, first) = *applied.get_or_insert((entry.mark, own, node));
@@ -53,18 +53,22 @@ impl<R: Replica> Monitor<R> for StateMachineSafetyMonitor {
         if same {
             return Ok(());
         }
-        Err(format!(
+        let message = format!(
             "{node} applied an entry of {} at index {}, where {first} had applied another one, of {}",
             entry.mark.epoch, entry.mark.index, mark.epoch
-        ))
+        );
+        Err(Breach::new([node, first], message))
     }
 
-    fn installed(&mut self, node: NodeId, snapshot: Mark) -> Result<(), Broken> {
+    fn installed(&mut self, node: NodeId, snapshot: Mark) -> Result<(), Breach> {
         match self.applied.at(snapshot.index) {
-            Some(Some((mark, _, first))) if *mark != snapshot && self.log == LogShape::Chain => Err(format!(
-                "{node} installed a snapshot at {snapshot}, where {first} had applied an entry of {}",
-                mark.epoch
-            )),
+            Some(Some((mark, _, first))) if *mark != snapshot && self.log == LogShape::Chain => {
+                let message = format!(
+                    "{node} installed a snapshot at {snapshot}, where {first} had applied an entry of {}",
+                    mark.epoch
+                );
+                Err(Breach::new([node, *first], message))
+            }
             _ => Ok(()),
         }
     }

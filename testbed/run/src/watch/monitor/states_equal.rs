@@ -8,7 +8,7 @@ use std::collections::VecDeque;
 
 use contract::{Batch, Change, Entry, Family, Index, NodeId, Replica};
 
-use super::{Broken, Monitor};
+use super::{Breach, Monitor};
 use crate::hash::{self, KeyMap, mix, mix_bytes};
 
 /// How many of the latest indices are kept. A node that lags further is not compared.
@@ -21,7 +21,7 @@ pub(super) struct StatesEqualMonitor {
     /// The newest first.
     firsts: VecDeque<ExpectedHashes>,
     /// How the changes that each node is writing differ from the first ones.
-    differences: Vec<Option<Broken>>,
+    differences: Vec<Option<Breach>>,
 }
 
 /// The first application of an entry.
@@ -115,7 +115,7 @@ fn bit_of(change: u64) -> u64 {
 
 /// Describes the changes of a node that differ from the first ones at their index.
 #[cold]
-fn other_changes(node: NodeId, index: Index, batch: &Batch, first: &ExpectedHashes) -> Broken {
+fn other_changes(node: NodeId, index: Index, batch: &Batch, first: &ExpectedHashes) -> Breach {
     let surplus = batch.changes.iter().find(|change| first.sketch & bit_of(of_change(change)) == 0);
     let what = match surplus.or(batch.changes.first()) {
         Some(Change::Put { key, .. }) => format!("it writes the key `{}`", key.escape_ascii()),
@@ -125,10 +125,12 @@ fn other_changes(node: NodeId, index: Index, batch: &Batch, first: &ExpectedHash
         }
         None => "it changes nothing".to_owned(),
     };
-    format!("{node} made other changes at index {index} than {} had made there: {what}", first.node)
+    let message =
+        format!("{node} made other changes at index {index} than {} had made there: {what}", first.node);
+    Breach::new([node, first.node], message)
 }
 
-impl<R: Replica> Monitor<R> for StatesEqualMonitor {
+impl<R: Replica> Monitor<R, Breach> for StatesEqualMonitor {
     fn writes(&mut self, node: NodeId, index: Index, batch: &Batch) {
         let hashes = batch.changes.iter().map(of_change);
         let (changes, sketch) =
@@ -145,7 +147,7 @@ impl<R: Replica> Monitor<R> for StatesEqualMonitor {
     }
 
     /// Reports here and not in `writes`, so that `state-machine-safety` reports first if the entries differ.
-    fn applied(&mut self, node: NodeId, _entry: &Entry) -> Result<(), Broken> {
+    fn applied(&mut self, node: NodeId, _entry: &Entry) -> Result<(), Breach> {
         self.differences[node.slot()].take().map_or(Ok(()), Err)
     }
 
@@ -154,7 +156,7 @@ impl<R: Replica> Monitor<R> for StatesEqualMonitor {
         node: NodeId,
         index: Index,
         families: &[Vec<(Vec<u8>, Vec<u8>)>],
-    ) -> Result<(), Broken> {
+    ) -> Result<(), Breach> {
         let mut state = 0;
         for (family, pairs) in (0..).map(Family).zip(families) {
             // Skip keys that begin with a zero byte: they hold the node's own metadata, not the service's data.
@@ -162,10 +164,13 @@ impl<R: Replica> Monitor<R> for StatesEqualMonitor {
             state = own.fold(state, |state, (key, value)| state ^ of_pair(family, key, value));
         }
         match self.first(index) {
-            Some(first) if first.state != state => Err(format!(
-                "{node} took a snapshot at index {index} that differs from what the entries up to there wrote{}",
-                self.wrong_key(index, families, first.state ^ state).unwrap_or_default()
-            )),
+            Some(first) if first.state != state => {
+                let message = format!(
+                    "{node} took a snapshot at index {index} that differs from what the entries up to there wrote{}",
+                    self.wrong_key(index, families, first.state ^ state).unwrap_or_default()
+                );
+                Err(Breach::new([node], message))
+            }
             _ => Ok(()),
         }
     }
