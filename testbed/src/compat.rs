@@ -18,7 +18,7 @@ use crate::plan::Branch;
 use crate::planning::branch::strikes;
 use crate::registry::{self, Protocol};
 use crate::replay::{FORMAT, ReplayError, ReplayFile, SPEC_FORMAT, SavedRun, save_json};
-use crate::report::{Fired, Report, Verdict, lasting};
+use crate::report::{Fired, Report, Subjects, Verdict, lasting};
 use crate::scenario::{Scenario, ScenarioError, Source};
 use crate::show::{self, Logging};
 use crate::shrink::{DoesNotFail, Effort, Progress, ShrunkRun, Size, Workers, shrink_spec};
@@ -218,6 +218,7 @@ impl From<Replay> for SavedRun {
             fired,
             trail,
             fingerprints: None,
+            subjects: Subjects::default(),
         }
     }
 }

@@ -9,7 +9,7 @@ use explore::Trace;
 use run::saved::{Kind, refuse, save};
 use run::spec::CommandSpec;
 use run::spec::PlacementSpec;
-use run::{RunContext, RunSpec, panics};
+use run::{RunContext, RunSpec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sim::Digest;
@@ -18,7 +18,7 @@ use crate::fingerprint::Fingerprints;
 use crate::limits;
 use crate::plan::{self, Branch};
 use crate::registry::{self, Named};
-use crate::report::{Fired, Report, Verdict};
+use crate::report::{FindingKind, Fired, Report, Subjects, Verdict};
 use crate::scenario::Source;
 use crate::trail::{Recorder, Trail};
 
@@ -39,6 +39,9 @@ pub struct SavedRun {
     pub spec: RunSpec,
     /// The verdict of the run.
     pub verdict: Verdict,
+    /// The things that its violation is about. They do not count when a run is compared with it.
+    #[serde(default, skip_serializing_if = "Subjects::is_empty")]
+    pub subjects: Subjects,
     /// Covers every event of the run.
     pub digest: Digest,
     /// The faults that fired, in order.
@@ -66,6 +69,7 @@ impl SavedRun {
             fired,
             trail,
             fingerprints: None,
+            subjects: Subjects::default(),
         }
     }
 
@@ -74,7 +78,8 @@ impl SavedRun {
         let recorder = Recorder::default();
         let run = registry::run_spec(&spec, RunContext::tracing(Some(recorder.sink())));
         let fingerprints = run.guests.as_ref().map(Fingerprints::of);
-        Self { fingerprints, ..Self::new(scenario, spec, &run.report, recorder.trail()) }
+        let subjects = run.ending.violation().map(|it| (*it.subjects).clone()).unwrap_or_default();
+        Self { subjects, fingerprints, ..Self::new(scenario, spec, &run.report, recorder.trail()) }
     }
 
     /// The commands that using this replay may run: those of its spec, and those of its scenario. A search for a
@@ -94,8 +99,7 @@ impl SavedRun {
     /// A panic's signature holds its text and its file, and a refactoring may change both. So two panics after the same
     /// events count as the same verdict.
     pub fn fails_alike(&self, report: &Report) -> bool {
-        let is_panic =
-            |verdict: &Verdict| matches!(verdict, Verdict::Violation(it) if it.check == panics::CHECK);
+        let is_panic = |verdict: &Verdict| matches!(verdict, Verdict::Violation(it) if it.kind() == FindingKind::Assertion);
         let both_panic = is_panic(&self.verdict) && is_panic(&report.verdict);
         report.verdict.agrees(&self.verdict) || both_panic && report.digest == self.digest
     }

@@ -6,8 +6,9 @@ use std::path::Path;
 use seedbed_testbed::plan::Plan;
 use seedbed_testbed::refresh::refresh;
 use seedbed_testbed::replay::{Replay, SavedRun};
+use seedbed_testbed::report::FindingKind;
 use seedbed_testbed::shrink::{Effort, InTurn};
-use seedbed_testbed::{Bugs, Report, RunOptions, RunSpec, Verdict, run, run_spec};
+use seedbed_testbed::{Bugs, Report, RunContext, RunOptions, RunSpec, Verdict, run, run_spec};
 
 /// The replays in a folder, by path.
 fn saved_runs(folder: &str) -> Vec<(String, SavedRun)> {
@@ -75,6 +76,26 @@ fn refresh_finds_the_saved_failure_in_another_world_unless_the_bug_is_gone() {
     assert!(report_of(&spec).verdict.agrees(&saved.verdict));
     saved.spec.bugs = Bugs::NONE;
     assert!(search(&saved, 200).found.is_none());
+}
+
+#[test]
+fn ending_has_its_kind_and_its_nodes_and_a_new_replay_keeps_them() {
+    for (name, kind, nodes) in [
+        ("vote-not-durable", FindingKind::Safety, &[1, 2][..]),
+        ("new-leader-acked-early", FindingKind::ForbiddenInput, &[2]),
+        ("old-snapshot-installed", FindingKind::Assertion, &[3]),
+        ("snapshot-offset-kept", FindingKind::Liveness, &[1]),
+        ("transfer-never-aborted", FindingKind::Liveness, &[]),
+    ] {
+        let SavedRun { scenario, spec, .. } = saved_run(name);
+        let ending = run_spec(&spec, RunContext::default()).ending;
+        let violation = ending.violation().expect("the replay should fail");
+        assert_eq!(violation.kind, kind, "{name}");
+        assert_eq!(Vec::from_iter(violation.subjects.nodes.iter().map(|node| node.0)), nodes, "{name}");
+        let file = serde_json::to_value(SavedRun::record(scenario, spec)).expect("a replay should serialise");
+        let expected = (!nodes.is_empty()).then(|| serde_json::json!({ "nodes": nodes }));
+        assert_eq!(file.get("subjects"), expected.as_ref(), "{name}");
+    }
 }
 
 fn finding_of(name: &str) -> seedbed_testbed::report::Finding {
