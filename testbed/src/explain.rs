@@ -17,7 +17,7 @@ use view::story::{self, Step};
 use crate::plan::{Branch, Draw, Kind};
 use crate::planning::branch::strikes;
 use crate::registry::{is_program, run_spec};
-use crate::report::{Report, Verdict};
+use crate::report::{FindingKind, Report, Verdict};
 use crate::scenario::Scenario;
 use crate::show::record;
 use crate::shrink::{DoesNotFail, Workers};
@@ -112,8 +112,10 @@ pub fn explain_spec(
     let mut base = spec.clone();
     // Some checks (liveness, locks, costs, expectations) fail only at the end of a run, so reruns must be full length.
     // For any other check, a rerun can stop soon after the time of the original failure.
-    let is_judged_at_end =
-        ["liveness", "locks", "cost"].contains(&&*finding.check) || finding.check.starts_with("expect/");
+    let is_judged_at_end = matches!(
+        finding.kind(),
+        FindingKind::Liveness | FindingKind::StuckLock | FindingKind::Cost | FindingKind::Expectation
+    );
     if !is_judged_at_end {
         // Maelstrom's final reads follow the end of the load, so that end must stay.
         let until = if base.maelstrom_workload().is_some() { base.until } else { failure + GRACE };

@@ -16,7 +16,7 @@ use sim::rng::{Keys, Purpose};
 
 use crate::registry::run_spec;
 use crate::replay::SavedRun;
-use crate::report::{Report, Verdict};
+use crate::report::{FindingKind, Report, Verdict};
 use crate::scenario::Scenario;
 use crate::shrink::{Effort, Workers, shrink_spec};
 
@@ -192,12 +192,22 @@ fn run(spec: &RunSpec) -> Report {
 /// Whether a run has the saved verdict for the saved reason. With a planted bug, it must pass without that bug.
 fn has_saved_verdict(saved: &SavedRun, spec: &RunSpec, report: &Report) -> bool {
     // An assertion that has moved to another file is still the same one.
-    let is_same_assertion = matches!((&saved.verdict, &report.verdict), (Verdict::Violation(then), Verdict::Violation(now))
-        if panics::message_of(&then.signature).is_some_and(|it| Some(it) == panics::message_of(&now.signature)));
+    let is_same_assertion =
+        assertion(&saved.verdict).is_some_and(|it| Some(it) == assertion(&report.verdict));
     let needs_its_bug = || {
         let mut healthy = spec.clone();
         healthy.bugs = Bugs::NONE;
         !matches!(run(&healthy).verdict, Verdict::Violation(_))
     };
     (saved.fails_alike(report) || is_same_assertion) && (spec.bugs == Bugs::NONE || needs_its_bug())
+}
+
+/// The failed assertion of a verdict, in the words of the code under test.
+fn assertion(verdict: &Verdict) -> Option<&str> {
+    match verdict {
+        Verdict::Violation(finding) if finding.kind() == FindingKind::Assertion => {
+            panics::message_of(&finding.signature)
+        }
+        _ => None,
+    }
 }

@@ -5,7 +5,8 @@ use std::sync::{Mutex, OnceLock};
 
 use clap::{Args, ValueHint};
 use serde_json::{Map, json};
-use testbed::cost::{CHECK, COSTS};
+use testbed::cost::COSTS;
+use testbed::report::FindingKind;
 use testbed::scenario::{Scenario, Seeds};
 use testbed::shrink::Workers;
 use testbed::{RunContext, RunResult, Seed, Verdict, usual};
@@ -103,7 +104,7 @@ fn costs(scenario: &Scenario, seed: Seed) -> Result<([f64; COSTS.len()], Vec<f64
     match &report.verdict {
         Verdict::Ok => {}
         // This command computes a new cost budget. So accept a run whose only violation is exceeding the old budget.
-        Verdict::Violation(finding) if finding.check == CHECK => {}
+        Verdict::Violation(finding) if finding.kind() == FindingKind::Cost => {}
         other => {
             let help = format!(
                 "budgets are learnt from runs that pass; see {}",

@@ -270,7 +270,7 @@ impl Scenario {
     /// scenario's name.
     pub fn line(&self, signature: &str) -> usize {
         let expectations = self.file.expectations.iter().map(|expected| &expected.value.name);
-        let failed = expectations.filter(|name| signature.strip_prefix("expect/") == Some(&name.value));
+        let failed = expectations.filter(|name| timeline::expectation_of(signature) == Some(&name.value));
         let mut names = failed.chain(self.row().map(|row| &row.name)).chain([&self.file.name]);
         // Count the lines before the first name that appears in the file. A name given with `--set` is not in the file:
         // its span lies past the end, so `get` returns `None`.

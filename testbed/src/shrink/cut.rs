@@ -38,9 +38,9 @@ impl ShrinkSearch<'_> {
             liveness.operations = 0;
         }
         let mut spec = self.best.spec.clone();
-        spec.expectations.retain(|expected| {
-            self.signature.strip_prefix("expect/").unwrap_or(&self.signature) == expected.name
-        });
+        // A cost budget is an expectation that is named after its signature.
+        let failed = timeline::expectation_of(&self.finding.check).unwrap_or(&self.finding.signature);
+        spec.expectations.retain(|expected| expected.name == failed);
         if spec != self.best.spec {
             self.accept(spec);
         }

@@ -29,7 +29,7 @@ mod workers;
 
 use contract::Time;
 
-use crate::report::{Report, Verdict};
+use crate::report::{FindingKind, Report, Verdict};
 use crate::spec::RunSpec;
 use search::{FailingRun, ShrinkSearch};
 
@@ -116,9 +116,9 @@ pub fn shrink_spec(
     let Verdict::Violation(finding) = &first.report.verdict else {
         return Err(DoesNotFail { verdict: first.report.verdict });
     };
-    let signature = finding.signature.clone();
+    let finding = finding.clone();
     let before = first.size();
-    let mut search = ShrinkSearch::new(first, signature, effort, workers, &mut proceed);
+    let mut search = ShrinkSearch::new(first, finding, effort, workers, &mut proceed);
     search.exhaust();
     let after = search.best.size();
     let ShrinkSearch { best, runs, stopped: cut_short, .. } = search;
@@ -186,7 +186,11 @@ impl ShrinkSearch<'_> {
     /// Whether this is a failure of liveness, availability or cost. The workload and the quiet tail must then stay unchanged, or any
     /// spec would fail.
     fn needs_whole_run(&self) -> bool {
-        let whole = ["cost/", "threshold/", "availability/"];
-        self.signature == "liveness" || whole.iter().any(|prefix| self.signature.starts_with(prefix))
+        match self.finding.kind() {
+            FindingKind::Cost | FindingKind::Threshold | FindingKind::Availability => true,
+            // Only the demand for a number of answers has no shape. A smaller workload can meet the other demands.
+            FindingKind::Liveness => !self.finding.has_shape(),
+            _ => false,
+        }
     }
 }

@@ -8,7 +8,7 @@ use run::{RunContext, RunSpec};
 use super::weight::{least, weight};
 use super::{Effort, Progress, Size, Workers};
 use crate::registry;
-use crate::report::{Report, Verdict};
+use crate::report::{Finding, Report, Verdict};
 
 /// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
 /// in order counts.
@@ -60,7 +60,8 @@ struct ShrinkAttempt {
 
 pub(super) struct ShrinkSearch<'a> {
     pub(super) best: FailingRun,
-    pub(super) signature: String,
+    /// The finding of the original run.
+    pub(super) finding: Finding,
     pub(super) stopped: bool,
     pub(super) runs: u64,
     events: u64,
@@ -76,7 +77,7 @@ pub(super) struct ShrinkSearch<'a> {
 impl<'a> ShrinkSearch<'a> {
     pub(super) fn new(
         best: FailingRun,
-        signature: String,
+        finding: Finding,
         effort: Effort,
         workers: &'a dyn Workers,
         proceed: &'a mut dyn FnMut(Progress) -> bool,
@@ -84,7 +85,7 @@ impl<'a> ShrinkSearch<'a> {
         let bug_decides = best.spec.bugs != Bugs::NONE && passes_without_its_bug(&best.spec);
         Self {
             best,
-            signature,
+            finding,
             stopped: false,
             runs: 0,
             events: 0,
@@ -119,7 +120,7 @@ impl<'a> ShrinkSearch<'a> {
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
         let outcomes: Vec<OnceLock<Option<ShrinkAttempt>>> = specs.iter().map(|_| OnceLock::new()).collect();
-        let (signature, lighter, bug_decides) = (&self.signature, self.best.weight, self.bug_decides);
+        let (signature, lighter, bug_decides) = (&self.finding.signature, self.best.weight, self.bug_decides);
         self.workers.until(specs.len(), &|index| {
             let outcome = attempt(&specs[index], signature, lighter, bug_decides);
             let better = outcome.as_ref().is_some_and(|outcome| outcome.better.is_some());

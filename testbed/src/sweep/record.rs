@@ -9,7 +9,7 @@ use sim::Digest;
 
 use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
-use crate::report::{Finding, Report, SITUATIONS, Verdict, lasting};
+use crate::report::{Finding, FindingKind, Report, SITUATIONS, Verdict, lasting};
 use crate::scenario::ScenarioError;
 use crate::twice;
 use crate::usual::{self, UsualClaim};
@@ -65,9 +65,9 @@ pub struct RunRecord {
 /// The evidence that a summary shows. The message of a liveness finding says nothing without the nodes' states, nor
 /// that of a stopped command without its output.
 pub fn summary_evidence(finding: &Finding) -> &[String] {
-    let lines_max = match finding.check.as_str() {
-        "liveness" => 9,
-        "node-stopped" => usize::MAX,
+    let lines_max = match finding.kind() {
+        FindingKind::Liveness => 9,
+        FindingKind::NodeStopped => usize::MAX,
         _ => 0,
     };
     &finding.evidence[..finding.evidence.len().min(lines_max)]

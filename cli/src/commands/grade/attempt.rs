@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 
+use testbed::report::FindingKind;
 use testbed::scenario::{Scenario, Seeds};
 use testbed::show::{self, run_chapter};
 use testbed::shrink::{Effort, Workers, shrink_spec};
@@ -138,7 +139,7 @@ impl<'a> Grader<'a> {
     fn shrunk(&self, test: &LabTest, FailedRun { spec, verdict, extent }: FailedRun) -> RunSpec {
         // An expectation is about the whole scenario. Without its faults or its load, any solution would fail it.
         let is_shrinkable =
-            matches!(&verdict, Verdict::Violation(finding) if !finding.check.starts_with("expect/"));
+            matches!(&verdict, Verdict::Violation(finding) if finding.kind() != FindingKind::Expectation);
         if !is_shrinkable || extent == RunExtent::Small || self.args.shrink == 0 {
             return spec;
         }

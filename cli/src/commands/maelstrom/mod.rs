@@ -12,6 +12,7 @@ mod store;
 
 use std::path::Path;
 
+use testbed::report::FindingKind;
 use testbed::scenario::{Scenario, Seeds};
 use testbed::show::run_chapter;
 use testbed::{RunContext, Seed, Verdict};
@@ -146,7 +147,7 @@ fn conclusion(verdict: &Verdict, shrink: &str) -> (Exit, String) {
             (Exit::Inconclusive, "\nErrors occurred during analysis, but no anomalies found.\n".to_owned())
         }
         Verdict::Violation(finding) => {
-            let has_crashed = matches!(finding.check.as_str(), "node-stopped" | "protocol");
+            let has_crashed = matches!(finding.kind(), FindingKind::NodeStopped | FindingKind::Protocol);
             let exit = if has_crashed { Exit::NodeCrashed } else { Exit::Violation };
             (exit, format!("shrink it   {shrink}\n\nAnalysis invalid!\n"))
         }
