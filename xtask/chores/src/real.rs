@@ -10,7 +10,7 @@ use std::{fs, io};
 use serde_json::Value;
 
 use crate::release;
-use crate::shelf::{Package, search_path};
+use crate::shelf::{Failure, Package, search_path};
 
 const FAULTS_MAX: u64 = 3;
 const OPERATIONS_MAX: u64 = 10;
@@ -75,7 +75,8 @@ pub(crate) fn run(root: &Path, options: &RealArgs) -> io::Result<bool> {
             serde_json::from_slice(&output.stdout)
                 .map_err(|_| io::Error::other(format!("{command:?} gave no result: {}", output.status)))
         };
-        let shortfall = trial.shortfall(options.seeds, &seedbed)?;
+        let has_loss = |replay: &str| Ok(!Failure::read(&folder.join(replay))?.subjects.losses.is_empty());
+        let shortfall = trial.shortfall(options.seeds, &seedbed, &has_loss)?;
         println!("{}: {}", trial.name, shortfall.as_deref().unwrap_or("as expected"));
         has_passed &= shortfall.is_none();
     }
@@ -83,10 +84,12 @@ pub(crate) fn run(root: &Path, options: &RealArgs) -> io::Result<bool> {
 }
 
 impl Trial {
+    /// `has_loss` tells whether a replay names data that was not synced.
     fn shortfall(
         &self,
         seeds: u64,
         seedbed: &dyn Fn(&[&str]) -> io::Result<Value>,
+        has_loss: &dyn Fn(&str) -> io::Result<bool>,
     ) -> io::Result<Option<String>> {
         let seeds = if self.loses_writes { SEARCH_SEEDS } else { seeds };
         // Other findings, such as a restart that fails, must not end the sweep before a loss.
@@ -101,7 +104,11 @@ impl Trial {
             (None, false) => None,
             (None, true) => Some("no write was lost".to_owned()),
             (Some(replay), false) => Some(format!("{replay} loses a write")),
-            (Some(replay), true) => shrink_shortfall(&seedbed(&["shrink", replay, "--allow-commands"])?),
+            (Some(replay), true) => {
+                let shrunk = seedbed(&["shrink", replay, "--allow-commands"])?;
+                let names_sync = shrunk["replay"].as_str().map_or(Ok(false), has_loss)?;
+                shrink_shortfall(&shrunk, names_sync)
+            }
         })
     }
 }
@@ -114,14 +121,13 @@ fn first_loss(sweep: &Value) -> Option<&str> {
     replays.min_by_key(|(seed, _)| seed.parse::<u64>().ok())?.1.as_str()
 }
 
-fn shrink_shortfall(shrunk: &Value) -> Option<String> {
+fn shrink_shortfall(shrunk: &Value, names_sync: bool) -> Option<String> {
     let [faults, operations] =
         ["faults", "operations"].map(|key| shrunk["after"][key].as_u64().unwrap_or(u64::MAX));
     if faults > FAULTS_MAX || operations > OPERATIONS_MAX {
         return Some(format!("the shrunk run has {faults} faults and {operations} operations"));
     }
-    let evidence = shrunk["report"]["verdict"]["violation"]["evidence"].to_string();
-    (!evidence.contains("fsync")).then(|| "the evidence names no sync".to_owned())
+    (!names_sync).then(|| "the evidence names no sync".to_owned())
 }
 
 #[cfg(test)]
@@ -132,21 +138,24 @@ mod tests {
 
     #[test]
     fn trial_needs_a_small_explained_loss_and_a_control_needs_none() {
-        let judge = |trial: &Trial, signature: &str, operations: u64, evidence: &str| {
+        let judge = |trial: &Trial, signature: &str, operations: u64, has_loss: bool| {
             let answer = json!({
                 "exit_code": 1,
                 "scenarios": [{ "replays": { signature: { "10": "late.json", "9": "early.json" } } }],
                 "after": { "faults": 1, "operations": operations },
-                "report": { "verdict": { "violation": { "evidence": [evidence] } } },
+                "replay": "shrunk.json",
             });
-            trial.shortfall(1, &|_| Ok(answer.clone())).expect("the mock should answer").unwrap_or_default()
+            trial
+                .shortfall(1, &|_| Ok(answer.clone()), &|_| Ok(has_loss))
+                .expect("the mock should answer")
+                .unwrap_or_default()
         };
         let (bug, loss) = (&TRIALS[0], "linearizable/get/stale");
-        assert_eq!(judge(bug, loss, 10, "no fsync"), "");
-        assert_eq!(judge(bug, loss, 11, "no fsync"), "the shrunk run has 1 faults and 11 operations");
-        assert_eq!(judge(bug, loss, 10, "stale"), "the evidence names no sync");
-        assert_eq!(judge(bug, "liveness", 10, "no fsync"), "no write was lost");
-        assert_eq!(judge(&REDIS, loss, 10, ""), "early.json loses a write");
-        assert_eq!(judge(&REDIS, "node-stopped/1", 10, ""), "");
+        assert_eq!(judge(bug, loss, 10, true), "");
+        assert_eq!(judge(bug, loss, 11, true), "the shrunk run has 1 faults and 11 operations");
+        assert_eq!(judge(bug, loss, 10, false), "the evidence names no sync");
+        assert_eq!(judge(bug, "liveness", 10, true), "no write was lost");
+        assert_eq!(judge(&REDIS, loss, 10, false), "early.json loses a write");
+        assert_eq!(judge(&REDIS, "node-stopped/1", 10, false), "");
     }
 }

@@ -1,6 +1,7 @@
 //! The findings of `xtask/shelf/findings.toml`. `docs/trophies.md` and `docs/shelf.md` explain each.
 
 use serde::Deserialize;
+use testbed::report::{DataLoss, LossCause, Subjects};
 
 use super::package::{Package, Registry};
 use super::search::{self, Failure};
@@ -16,10 +17,11 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// The first finding that can cause the failure. One that names its evidence goes before one that does not.
+    /// The first finding that can cause the failure. One that names an output or a loss goes before one that does not.
     pub(super) fn cause(&self, scenario: &str, row: Option<&str>, failure: &Failure) -> Option<&Finding> {
         let all = self.trophy.iter().chain(&self.weakness);
-        all.filter(|it| it.explains(scenario, row, failure)).min_by_key(|it| it.evidence.is_empty())
+        all.filter(|it| it.explains(scenario, row, failure))
+            .min_by_key(|it| it.output.is_none() && it.loss.is_none())
     }
 }
 
@@ -41,11 +43,32 @@ pub(super) struct Finding {
     pub(super) fixed: Option<Release>,
     /// A failure's signature must start with one of these.
     signatures: Vec<String>,
-    /// A line of its evidence must contain this.
-    #[serde(default)]
-    evidence: String,
+    /// One of the tested programs' last lines must contain this.
+    output: Option<String>,
+    /// One of the losses that may have caused the failure must fit this.
+    loss: Option<LossPattern>,
     /// A fault of this kind must have struck.
     fault: Option<String>,
+}
+
+/// The demands on a [`DataLoss`]. A missing key demands nothing.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct LossPattern {
+    cause: Option<LossCause>,
+    /// The end of the file's path.
+    path: Option<String>,
+    offset: Option<u64>,
+    acknowledged: Option<bool>,
+}
+
+impl LossPattern {
+    fn matches(&self, loss: &DataLoss) -> bool {
+        self.cause.is_none_or(|cause| cause == loss.cause)
+            && self.path.as_ref().is_none_or(|end| loss.path.as_ref().is_some_and(|path| path.ends_with(end)))
+            && self.offset.is_none_or(|offset| Some(offset) == loss.offset)
+            && self.acknowledged.is_none_or(|acknowledged| acknowledged == loss.is_acknowledged)
+    }
 }
 
 /// Another version of a system. It may come from another package.
@@ -79,8 +102,10 @@ impl Finding {
     }
 
     pub(super) fn matches(&self, failure: &Failure) -> bool {
+        let Subjects { output, losses, .. } = &failure.subjects;
         self.signatures.iter().any(|start| failure.signature.starts_with(start))
-            && failure.lines.iter().any(|line| line.contains(&self.evidence))
+            && self.output.iter().all(|words| output.iter().any(|line| line.contains(words)))
+            && self.loss.iter().all(|pattern| losses.iter().any(|loss| pattern.matches(loss)))
             && self.fault.iter().all(|kind| failure.faults.contains(kind))
     }
 
@@ -93,16 +118,40 @@ impl Finding {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::{Value, json};
+
     use super::*;
+
+    fn failure(signature: &str, subjects: Value) -> Failure {
+        let subjects = serde_json::from_value(subjects).expect("the subjects should parse");
+        Failure { replay: "r".into(), signature: signature.into(), subjects, faults: vec!["kill".into()] }
+    }
+
+    #[test]
+    fn loss_must_fit_every_key_of_its_pattern() {
+        let loss = json!({
+            "node": 1, "at": contract::Time::ZERO, "cause": "no-sync",
+            "path": "/data/store.db", "offset": 0, "is_acknowledged": true,
+        });
+        let failure = failure("linearizable", json!({ "losses": [loss] }));
+        let matches = |keys: &str| {
+            let text = format!("name = 'a'\nsystem = 'db'\nsignatures = ['']\nloss = {{ {keys} }}");
+            toml::from_str::<Finding>(&text).expect("the finding should parse").matches(&failure)
+        };
+        assert!(matches("cause = 'no-sync', path = '/store.db', offset = 0, acknowledged = true"));
+        for other in ["cause = 'failed-sync'", "path = '/store'", "offset = 512", "acknowledged = false"] {
+            assert!(!matches(other), "{other}");
+        }
+    }
 
     #[test]
     fn finding_explains_only_its_own_scenario_row_signature_evidence_fault_and_version() {
-        let text = "name = 'a'\nsystem = 'db'\nrows = ['crash']\nsignatures = ['node-stopped']\nevidence = 'magic'\n";
+        let text =
+            "name = 'a'\nsystem = 'db'\nrows = ['crash']\nsignatures = ['node-stopped']\noutput = 'magic'\n";
         let explains = |more: &str, scenario, row, signature: &str, line: &str| {
             let finding: Finding =
                 toml::from_str(&format!("{text}{more}")).expect("the finding should parse");
-            let (lines, faults) = (vec![line.into()], vec!["kill".into()]);
-            let failure = Failure { replay: "r".into(), signature: signature.into(), lines, faults };
+            let failure = failure(signature, json!({ "output": [line] }));
             finding.explains(scenario, Some(row), &failure)
         };
         assert!(explains("", "db", "crash", "node-stopped/1", "bad magic number"));
@@ -118,11 +167,10 @@ mod tests {
     #[test]
     fn cause_is_the_finding_with_matching_evidence_before_one_without_evidence() {
         let text = "trophy = [{ name = 'wide', system = 'db', signatures = [''] }]
-            weakness = [{ name = 'narrow', system = 'db', signatures = [''], evidence = 'magic' }]";
+            weakness = [{ name = 'narrow', system = 'db', signatures = [''], output = 'magic' }]";
         let findings: Findings = toml::from_str(text).expect("the findings should parse");
         let cause = |line: &str| {
-            let (lines, faults) = (vec![line.into()], Vec::new());
-            let failure = Failure { replay: "r".into(), signature: "output".into(), lines, faults };
+            let failure = failure("output", json!({ "output": [line] }));
             findings.cause("db", None, &failure).map(|finding| finding.name.as_str())
         };
         assert_eq!(["bad magic", "bad checksum"].map(cause), [Some("narrow"), Some("wide")]);

@@ -6,8 +6,10 @@ use std::process::Command;
 use std::time::Duration;
 use std::{env, fmt, fs, io};
 
+use serde::Deserialize;
 use serde_json::Value;
 use tempfile::NamedTempFile;
+use testbed::report::Subjects;
 use wait4::Wait4;
 
 use super::INSTALLED;
@@ -20,24 +22,22 @@ const OVERTIME_SECONDS: u64 = 5;
 pub(crate) struct Failure {
     pub(crate) replay: PathBuf,
     pub(crate) signature: String,
-    /// The message and the evidence.
-    pub(crate) lines: Vec<String>,
+    pub(crate) subjects: Subjects,
     /// The kinds of the faults that struck.
     pub(crate) faults: Vec<String>,
 }
 
 impl Failure {
-    fn read(path: &str) -> io::Result<Self> {
+    /// Reads a replay.
+    pub(crate) fn read(path: &Path) -> io::Result<Self> {
         let replay: Value = serde_json::from_slice(&fs::read(path)?)?;
         let (finding, text) =
             (&replay["verdict"]["violation"], |it: &Value| it.as_str().unwrap_or_default().to_owned());
-        let lines =
-            [&finding["message"]].into_iter().chain(finding["evidence"].as_array().into_iter().flatten());
         let fired = replay["fired"].as_array().into_iter().flatten();
         Ok(Self {
             replay: path.into(),
             signature: text(&finding["signature"]),
-            lines: lines.map(text).collect(),
+            subjects: Option::deserialize(&replay["subjects"])?.unwrap_or_default(),
             faults: fired.filter_map(|fault| fault["action"].get("kind")).map(text).collect(),
         })
     }
@@ -109,7 +109,7 @@ impl Search {
         };
         // The run after the first failure may have begun already, and fail too.
         let paths = values(&row["replays"]).flat_map(values).filter_map(Value::as_str);
-        let failures = paths.map(Failure::read).collect::<io::Result<Vec<_>>>()?;
+        let failures = paths.map(Path::new).map(Failure::read).collect::<io::Result<Vec<_>>>()?;
         self.repeats &= result["not_deterministic"][0].is_null();
         self.runs += runs + row["not_finished"].as_array().map_or(0, Vec::len) as u64;
         (self.passed, self.failed) = (self.passed + passed, self.failed + failures.len() as u64);
