@@ -7,6 +7,7 @@ use std::io::Write as _;
 use seedbed::contract::kv::Ret;
 use seedbed::net::UdpSocket;
 use seedbed::testbed::commands::examine_host;
+use seedbed::testbed::report::{Ending, FindingKind, LossCause};
 use seedbed::testbed::scenario::Scenario;
 use seedbed::testbed::{RunContext, Seed, Verdict, run_spec};
 use seedbed::{States, Testbed};
@@ -124,4 +125,59 @@ fn run_leaves_no_guest_behind() {
     let processes = std::fs::read_dir("/proc").expect("Linux should list its processes").flatten();
     let mut statuses = processes.flat_map(|process| std::fs::read_to_string(process.path().join("status")));
     assert_eq!(statuses.find(|status| status.contains(&tracer)), None);
+}
+
+/// The ending of one node that answers lines with this script, and loses power after half a second.
+fn ending_of(script: &str) -> Ending {
+    let text = format!(
+        r#"
+name = "ending"
+budget.time = "2s"
+workload = [{{ keys = 20, rate = 100.0 }}]
+fault = [{{ kind = "crash", target = "n1", at = "500ms", for = "10ms" }}]
+[cluster]
+nodes = 1
+command = "/bin/sh store.sh"
+client = {{ speaks = "lines" }}
+files."store.sh" = '''{script}'''
+"#
+    );
+    let scenario = Scenario::parse("ending.toml", &text, &[]).unwrap_or_else(|error| panic!("{error}"));
+    let result = run_spec(&scenario.spec(Seed(1), None).expect("it suits every seed"), RunContext::default());
+    assert_eq!(result.report.verdict, result.ending.clone().into());
+    result.ending
+}
+
+#[test]
+fn bad_answer_and_exit_are_different_endings() {
+    if !can_supervise() {
+        return;
+    }
+    let bad = ending_of("while read line; do echo {}; done");
+    assert!(matches!(bad, Ending::BadInput(_)), "{bad:?}");
+    let stopped = ending_of("echo no licence; exit 3");
+    let violation = stopped.violation().expect("a node must not exit");
+    assert_eq!(violation.kind, FindingKind::NodeStopped);
+    assert_eq!(violation.subjects.output, ["no licence"]);
+}
+
+#[test]
+fn lost_write_is_a_subject_of_the_stale_read() {
+    // It has one file for each key, and never syncs.
+    const STORE: &str = r#"
+while IFS='"' read _ _ _ f _ _ _ key _ _ _ value _; do
+    if [ $f = put ]; then echo "\"$value\"" > $key; fi
+    held=null
+    if [ -s $key ]; then read held < $key; fi
+    echo "{\"type\": \"ok\", \"value\": $held}"
+done"#;
+    if !can_supervise() {
+        return;
+    }
+    let ending = ending_of(STORE);
+    let violation = ending.violation().unwrap_or_else(|| panic!("{ending:?}"));
+    let [loss] = &violation.subjects.losses[..] else { panic!("only one value is involved: {violation:?}") };
+    assert_eq!((loss.cause, loss.is_acknowledged), (LossCause::NoSync, true));
+    let key = loss.path.as_ref().and_then(|path| path.strip_prefix("/data/")).expect("it was in a file");
+    assert!(violation.message.starts_with(&format!("get({key})")), "{violation:?}");
 }

@@ -15,6 +15,7 @@ mod one_value;
 mod points;
 mod programs;
 mod properties;
+mod run_thread;
 mod short_raft;
 mod templates;
 mod versions;
