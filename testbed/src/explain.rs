@@ -118,7 +118,7 @@ pub fn explain_spec(
     );
     if !is_judged_at_end {
         // Maelstrom's final reads follow the end of the load, so that end must stay.
-        let until = if base.maelstrom_workload().is_some() { base.until } else { failure + GRACE };
+        let until = if base.has_overtime() { base.until } else { failure + GRACE };
         (base.until, base.checks.liveness, base.expectations) = (until, None, Vec::new());
         // A shrunk run stops at its failure, while some faults are still active. The reruns last `GRACE` longer, so
         // extend those faults by `GRACE` too.
