@@ -1,4 +1,7 @@
 //! The built-in scripts, which the lessons in `docs/learn/` play.
+//!
+//! Each step that a script marks is a `Scene` of its timeline, which ends with a `Figure` of the subject's state.
+//! `cargo xtask manual` writes the steps and their picture into the lesson.
 
 macro_rules! scripts {
     ($($name:literal)*) => { [$((concat!("learn/", $name), include_str!(concat!($name, ".txt"))),)*] };

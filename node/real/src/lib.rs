@@ -9,6 +9,10 @@
 //! on other threads. The runtime is tokio: it has both a single-threaded scheduler and such a pool, on every platform.
 //! A runtime on io_uring would save that hand-over, but containers often forbid io_uring.
 //!
+//! A Redis command becomes one atomic list of key-value operations ([`protocols::multi`]). The node that receives it
+//! retries in its own session until the leader answers. In a sharded store, it runs the list as a transaction instead.
+//! Recovery cannot see that a folder is an old copy, so peers check each other's [`node::lineage`] when they greet.
+//!
 //! Reading order: `config`, `identity`, `folder`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
 //! `peer_stamps`, `links`, `peers` and `inbox`; then `clients`, `redis`, `members`, `sharded` and `postgres`.
 //! [`Store`] uses an engine without a server, and [`LocalDatabase`] runs transactions on one.

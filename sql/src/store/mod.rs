@@ -1,5 +1,7 @@
 //! Stage 5: tables and indexes as keys and values, within one transaction.
 //!
+//! Regions apply the simplest filters themselves, so the format of a row is in `protocols/src/percolator/filter.rs`.
+//!
 //! # Versions of a schema
 //!
 //! A transaction reads each descriptor at its snapshot, so it may work with an old one. As in F1, at most two successive

@@ -1,14 +1,32 @@
 //! Carries out one run of any system under test.
 //!
 //! ```text
-//! RunSpec + RunContext → Harness { world, nemesis, records } + SystemUnderTest → History → Verdict → RunResult
+//! RunSpec + RunContext → Harness { world, nemesis, records } + SystemUnderTest → History → Ending → RunResult
 //! ```
 //!
 //! This crate knows no protocol, server or storage engine. [`programs`] is one [`SystemUnderTest`]. The built-in cluster
 //! of the crate `seedbed-runner` is another.
 //!
-//! Reading order: [`spec`] and its parts in [`plan`], [`SystemUnderTest`] and [`Harness`], [`workload`], [`nemesis`],
-//! [`watch`] and [`monitor`], then [`report`]. Scenarios and sweeps are in `seedbed-testbed`.
+//! Each folder has one subject, and uses only those below it.
+//!
+//! | Folder | Subject |
+//! |---|---|
+//! | [`commands`] | joins services and protocols into a run of unmodified programs |
+//! | [`programs`] | users' async functions as nodes and clients |
+//! | `harness` | the event loop: [`Harness`] and [`SystemUnderTest`] |
+//! | `protocol` | the clients of commands: Redis, HTTP, lines, PostgreSQL and Maelstrom |
+//! | `services` | real processes, their output and their writes |
+//! | `client` | the driver, which paces, times out and records |
+//! | [`watch`] | monitors, audit and coverage of replicas |
+//! | [`workload`] | the operations |
+//! | `history` | the clients' records, and their check |
+//! | [`nemesis`] | fires the faults |
+//! | [`report`] | endings and figures |
+//! | [`spec`] | the description of a run |
+//! | [`measure`] | counters, and claims about them |
+//! | [`observe`] | the timeline, logs and trails |
+//!
+//! Read [`spec`] first, and then `harness`. Scenarios and sweeps are in `seedbed-testbed`.
 
 mod client;
 pub mod commands;

@@ -3,6 +3,12 @@
 //! For a given seed, every cell of the matrix sees the same faults at the same times, the same client arrivals and the
 //! same link weather. Any difference is therefore due to the cells. Differences are *paired* by seed, so they vary much
 //! less than the values do.
+//!
+//! ```text
+//! [compare] or --vary → Cells → runs → Measurements → METRICS → Variants → Conclusion
+//! ```
+//! A [measure](crate::measure) is a number over a window of a run. Sampling it for a comparison adds no event, so it
+//! changes no digest. A [metric](crate::metrics) adds a unit and a direction.
 
 mod conclusion;
 

@@ -8,6 +8,9 @@
 //! returns to a state by repeating the run that led there. Many trials are therefore short, and have few operations.
 //! `budget.rs` decides how many.
 //!
+//! Most branches start at near misses ([`run::coverage`]). A branch reseeds the world and adds faults. It is an entry of
+//! the spec's schedule, so the run replays and shrinks like any other.
+//!
 //! A hunt goes in rounds. A trial depends only on the hunt's seed, its own number and the trials of earlier rounds.
 //! Cost is counted in events, never in time. So any number of threads or machines comes to the same result.
 

@@ -8,6 +8,8 @@
 //!
 //! A [`Sweep`] is a sum of run records. Their source and their order do not change its digest or its findings.
 //!
+//! A record also says which *usual claims* held. [`usual`](crate::usual) tests their shares over all runs.
+//!
 //! This module starts no thread and reads no clock. The caller supplies workers and limits to [`Work::run`].
 //!
 //! The Cargo feature `saved-sweeps` adds the module `saved`, which has everything that uses files.

@@ -3,6 +3,8 @@
 //! ```text
 //! lab, subject → a scenario for each test → runs → TestResult → lines, JSON, JUnit
 //! ```
+//!
+//! A test shows its first failure, shrunk. A skeleton depends on no crate of ours, so all languages run as commands.
 
 mod attempt;
 mod output;
