@@ -80,6 +80,7 @@ pub struct Records {
     /// The first violation that a client observed.
     pub(crate) violation: Option<Violation>,
     /// Why the latest operation on a command has no answer.
+    #[cfg_attr(not(supervises), expect(dead_code, reason = "only commands have such clients"))]
     pub(crate) last_failure: Option<String>,
     /// The clients that have made their final reads.
     pub(crate) finished_clients: u16,

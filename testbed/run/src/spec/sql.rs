@@ -10,7 +10,7 @@ pub struct SqlSpec {
     pub user: String,
     /// The database, which must exist.
     pub database: String,
-    /// Whether transactions ask for `READ COMMITTED`, in place of the level in [`RunSpec::transactions`].
+    /// Whether transactions ask for `READ COMMITTED`, in place of [the store's level](super::RunSpec::transactions).
     pub is_read_committed: bool,
 }
 
