@@ -256,8 +256,8 @@ pub fn check_options(setup: &dyn Fn(&mut Testbed), options: &serde_json::Value) 
     Testbed::set_up(setup, options).options.check()
 }
 
-/// Like [`run_on_own_thread`], on the caller's thread. That thread has seeded the generators of `HashMap` and `rand`
-/// already, so a program that depends on them does not repeat.
+/// Like [`run_on_own_thread`], on the caller's thread. That thread may have seeded the generators of `HashMap` and
+/// `rand` already, so a program that depends on them does not repeat.
 ///
 /// # Errors
 /// If a limit was reached.

@@ -39,13 +39,14 @@ pub(crate) struct GuestProcess {
 impl GuestMachine {
     /// Boots the caller's machine. If the host refuses, this ends the run and never returns.
     pub(crate) async fn boot(deployment: &Rc<Deployment>, mapped: MappedFiles) -> Self {
-        let (address, observed) =
-            (program::who_runs().expect("only a program boots a machine"), Rc::clone(deployment));
+        let address = program::who_runs().expect("only a program boots a machine");
+        let observed = Rc::clone(deployment);
         let observer = Rc::new(move |observation: Observation<'_>| observe(&observed, address, observation));
         let linux = Rc::new(or_end(deployment, address, Linux::boot(observer, mapped)).await);
         linux.set_poll_slack(deployment.poll_slack);
         linux.reveal(&deployment.expander.folder);
-        let (limited, ended) = (Rc::clone(&linux), Rc::clone(deployment));
+        let limited = Rc::clone(&linux);
+        let ended = Rc::clone(deployment);
         drop(spawn(async move { ended.end_at_limit(exceeded(address, limited.halted().await)) }));
         Self { linux, deployment: Rc::clone(deployment), address }
     }
@@ -53,7 +54,8 @@ impl GuestMachine {
     /// Starts a command. With `answers`, lines of JSON on its standard output are answers to operations.
     pub(crate) async fn start(&self, command: &Command, answers: bool) -> Rc<GuestProcess> {
         let process = self.launch(command).await;
-        let (deployment, of_output) = (Rc::clone(&self.deployment), Rc::clone(&process));
+        let deployment = Rc::clone(&self.deployment);
+        let of_output = Rc::clone(&process);
         drop(spawn(async move { of_output.read_output(&deployment, answers).await }));
         process
     }
@@ -73,7 +75,8 @@ impl GuestMachine {
             is_output_closed: Cell::new(false),
             asker: RefCell::default(),
         });
-        let (deployment, of_errors) = (Rc::clone(&self.deployment), Rc::clone(&process));
+        let deployment = Rc::clone(&self.deployment);
+        let of_errors = Rc::clone(&process);
         drop(spawn(async move {
             while let Some(line) = of_errors.child.stderr.line(LINE_BYTES_MAX).await {
                 deployment.record_line(&Node::current(), &line);

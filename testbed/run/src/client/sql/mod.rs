@@ -120,7 +120,7 @@ impl Client<Program> for SqlClient {
         let mut actions = program.no_actions();
         self.is_committing = false;
         match self.attempt(program, turn, &mut actions).await {
-            Ok(()) if program.ending == Completion::Rollback => Err(Failure::no_effect("it rolled back")),
+            Ok(()) if program.completion == Completion::Rollback => Err(Failure::no_effect("it rolled back")),
             Ok(()) => Ok(actions),
             Err(failure) => Err(self.give_up(failure)),
         }
@@ -198,7 +198,7 @@ impl SqlClient {
             }
             self.set_up = None;
         }
-        let changes_schema = program.ending == Completion::Autocommit;
+        let changes_schema = program.completion == Completion::Autocommit;
         self.is_committing = changes_schema;
         if !changes_schema {
             self.query(connection, &self.begin, false).await?;
@@ -209,8 +209,8 @@ impl SqlClient {
             step.record(&rows, actions).map_err(|finding| SqlFailure::Violation(finding.into()))?;
             self.records.borrow_mut().index_builds += u64::from(matches!(step.meaning, Meaning::BuildsIndex));
         }
-        self.machine.sleep_until(due + program.ending_offset).await;
-        if program.ending == Completion::Commit {
+        self.machine.sleep_until(due + program.completion_offset).await;
+        if program.completion == Completion::Commit {
             self.is_committing = true;
             self.query(connection, "COMMIT", false).await?;
         }

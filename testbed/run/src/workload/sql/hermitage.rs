@@ -102,9 +102,12 @@ impl Role {
                 Append(list) => Table::Cases.write(first + list, (position + 1).into()),
                 Select => Table::Cases.select(first, 0),
                 Commit | Rollback => {
-                    let ending =
+                    let completion =
                         if matches!(action, Commit) { Completion::Commit } else { Completion::Rollback };
-                    return Some(Program { ending_offset: offset, ..Table::Cases.program(steps, ending) });
+                    return Some(Program {
+                        completion_offset: offset,
+                        ..Table::Cases.program(steps, completion)
+                    });
                 }
             };
             step.offset = offset;

@@ -33,9 +33,9 @@ pub(crate) struct Program {
     /// Whether the column `v` holds lists. Otherwise it holds registers.
     pub(crate) has_lists: bool,
     pub(crate) steps: Vec<Step>,
-    pub(crate) ending: Completion,
+    pub(crate) completion: Completion,
     /// As [`Step::offset`].
-    pub(crate) ending_offset: Duration,
+    pub(crate) completion_offset: Duration,
 }
 
 #[derive(Clone, Copy, PartialEq)]
@@ -82,7 +82,7 @@ impl Operation for Program {
 
 impl Program {
     pub(crate) fn no_actions(&self) -> TransactionActions {
-        match (self.ending, self.has_lists) {
+        match (self.completion, self.has_lists) {
             (Completion::Autocommit, _) => TransactionActions::Other,
             (_, true) => TransactionActions::Lists(Vec::new()),
             (_, false) => TransactionActions::Registers(Vec::new()),

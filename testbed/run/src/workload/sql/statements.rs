@@ -50,8 +50,8 @@ impl Table {
         10 * number.into() + self as u64
     }
 
-    pub(super) fn program(self, steps: Vec<Step>, ending: Completion) -> Program {
-        Program { has_lists: self.has_lists(), steps, ending, ending_offset: Duration::ZERO }
+    pub(super) fn program(self, steps: Vec<Step>, completion: Completion) -> Program {
+        Program { has_lists: self.has_lists(), steps, completion, completion_offset: Duration::ZERO }
     }
 
     pub(super) fn read(self, number: u64) -> Step {
