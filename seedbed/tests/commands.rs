@@ -134,7 +134,7 @@ fn ending_of(script: &str) -> Ending {
 name = "ending"
 budget.time = "2s"
 workload = [{{ keys = 20, rate = 100.0 }}]
-fault = [{{ kind = "crash", target = "n1", at = "500ms", for = "10ms" }}]
+fault = [{{ kind = "crash", target = "n1", at = "500ms", restart-after = "10ms" }}]
 [cluster]
 nodes = 1
 command = "/bin/sh store.sh"
