@@ -14,13 +14,12 @@ use run::programs::{self, SetupSummary, Testbed};
 use run::spec::{CommandSpec, SystemSpec};
 use run::{RunContext, RunResult, RunSpec};
 
-pub use self::names::{HISTORY_CHECKS, MONITORS};
+pub use self::names::{HISTORY_CHECKS, MONITORS, WORKLOADS};
 pub(crate) use self::names::{STABILITY, is_default_monitor};
 #[cfg(feature = "built-in")]
 pub use self::protocols::{ENGINES, PROTOCOLS, protocol};
 pub use crate::compat::{by_name, run_plan as run, run_within};
 pub use run::Named;
-pub use run::workload::WORKLOADS;
 
 mod names;
 #[cfg(feature = "built-in")]

@@ -1,7 +1,10 @@
-//! The names of history checks and monitors, each with a line about it.
+//! The names of workloads, history checks and monitors, each with a line about it.
 
 use run::Named;
 use run::audit::AuditCheck;
+
+/// The client workloads.
+pub const WORKLOADS: &[Named] = run::workload::WORKLOADS;
 
 /// The consistency checks for histories.
 pub const HISTORY_CHECKS: &[Named] = &[
