@@ -36,9 +36,12 @@ end_step() {
 }
 
 finish() {
-    local status=$?
+    local status=$? job
     if [ "$status" -eq 0 ]; then end_step ok; else end_step FAILED; fi
-    # Killing apt would leave packages half installed.
+    # Any other job may stop now. Killing apt would leave packages half installed.
+    for job in $(jobs -pr); do
+        [ "$job" = "$installer" ] || kill "$job" || true
+    done
     wait
     rm -rf "$scratch"
     [ "${#summary[@]}" -gt 0 ] || return 0
