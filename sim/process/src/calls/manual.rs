@@ -42,7 +42,7 @@ fn page() -> String {
         "\
 # System calls
 
-<!-- `{UPDATE}` writes this page from sim/process/src/calls/table.rs. -->
+This page is generated from `sim/process/src/calls/table.rs`.
 
 These are the calls that an [unmodified program](binaries.md) can make. Any other call fails with `ENOSYS`, and the run's summary names it.
 
