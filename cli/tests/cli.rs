@@ -8,9 +8,17 @@ mod browser;
 mod calls;
 mod command;
 mod compare;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod disk;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod endless;
 mod fuzz;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod guests;
 mod histories;
 mod hunt;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod known;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod labs;
 #[cfg(feature = "sql")]
@@ -36,5 +44,7 @@ mod storage;
 #[cfg(unix)]
 mod submit;
 mod terminal;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod vacuity;
 mod verdicts;
 mod views;

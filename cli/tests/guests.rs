@@ -1,0 +1,1 @@
+//! The Linux that commands see.

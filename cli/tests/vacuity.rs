@@ -1,0 +1,1 @@
+//! A run passes only if its workload has looked.
