@@ -42,6 +42,13 @@ pub enum Exceeded {
         /// The number of the host's error. `None` if the program is missing.
         error: Option<i32>,
     },
+    /// A thread of a command computes for seconds, and its system calls do no input or output.
+    Busy {
+        /// The node or client.
+        machine: Address,
+        /// The thread's id in the guest.
+        thread: i32,
+    },
 }
 
 /// A resource of which the commands of one machine get a limited amount.
@@ -109,6 +116,11 @@ impl fmt::Display for Exceeded {
             Self::Spin { machine, thread, address } => {
                 write!(f, "thread {thread} of {machine} spins at {address:#x}, without a system call")
             }
+            Self::Busy { machine, thread } => write!(
+                f,
+                "thread {thread} of {machine} spins: it computes for seconds without input or output, \
+                 and computing takes no simulated time"
+            ),
             Self::ProcessLost(machine) => {
                 write!(f, "a process of {machine} was killed from outside the simulation")
             }
