@@ -9,11 +9,12 @@
 //! others, OSDI'18); here the permitted images themselves are enumerated, sector by sector.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::rc::Rc;
 
 use crate::config::Persistence;
-use crate::disk::inode::Inode;
+use crate::disk::inode::{Inode, SECTOR};
 use crate::disk::loss::{CrashSemantics, Fate, PowerLossDecider, UnflushedWrite, WriteSurvival};
 use crate::disk::tree::DirectoryTree;
 
@@ -154,6 +155,38 @@ impl FileCrashOutcomes {
         let is_certain = outcomes.len() == 1 && outcomes[0].is_empty();
         Self { id: file.id, path: Rc::clone(path), outcomes, settled: settled.filter(|_| is_certain) }
     }
+
+    /// The choices that leave this content.
+    fn find(
+        &self,
+        file: &Inode,
+        semantics: CrashSemantics,
+        wanted: &[u8],
+    ) -> Option<(usize, Vec<WriteSurvival>)> {
+        self.outcomes.iter().enumerate().find_map(|(sizes, units)| {
+            let content = |outcomes: &[WriteSurvival]| {
+                let mut left = file.clone();
+                let mut chosen = ScriptedLossDecider { sizes: sizes as u64, unit_outcomes: outcomes.iter() };
+                let _ = left.power_loss(semantics, &mut chosen, |_, _| ());
+                let mut bytes = vec![0; left.size() as usize];
+                left.read(0, &mut bytes);
+                bytes
+            };
+            let mut outcomes = vec![WriteSurvival::DROPPED; units.len()];
+            if content(&outcomes).len() != wanted.len() {
+                return None;
+            }
+            // Units are independent and in order. So each must make the file match up to the next one.
+            for (index, unit) in units.iter().enumerate() {
+                let end = units.get(index + 1).map_or(wanted.len(), |next| next.first as usize * SECTOR);
+                (0..=unit.contents).find(|digit| {
+                    outcomes[index] = WriteSurvival::of(*digit);
+                    content(&outcomes)[..end] == wanted[..end]
+                })?;
+            }
+            (content(&outcomes) == wanted).then_some((sizes, outcomes))
+        })
+    }
 }
 
 impl DirectoryCrashOutcome {
@@ -169,6 +202,17 @@ impl DirectoryCrashOutcome {
         };
         let files = tree.named_files().map(outcomes).collect();
         Self { survive, tree, files }
+    }
+
+    /// Whether it has just these paths, with the same folders, and one content for all links to a file.
+    fn has_paths_of(&self, wanted: &BTreeMap<String, Option<Vec<u8>>>) -> bool {
+        let mut contents = BTreeMap::new();
+        let has = |(path, content): (&String, &Option<Vec<u8>>)| match self.tree.file(path) {
+            Some(file) => contents.entry(file.borrow().id).or_insert(&wanted[path]) == &content,
+            None => content.is_none(),
+        };
+        let paths = self.tree.below("");
+        paths.iter().map(|path| &**path).eq(wanted.keys()) && wanted.iter().all(has)
     }
 
     /// How many size changes may survive, file by file.
@@ -244,6 +288,21 @@ impl CrashStates {
                 let files = sizes.iter().map(|size| *size as usize).zip(files).collect();
                 Choices { names: number, files }
             })
+        })
+    }
+
+    /// Finds the one of [`CrashStates::choices`] that leaves exactly these paths, without listing them all. A file has
+    /// its content, and a folder has `None`.
+    pub fn find(&self, wanted: &BTreeMap<String, Option<Vec<u8>>>) -> Option<Choices> {
+        self.names.iter().enumerate().find_map(|(number, names)| {
+            if !names.has_paths_of(wanted) {
+                return None;
+            }
+            let choose = |outcomes: &FileCrashOutcomes| {
+                let file = names.tree.file(&outcomes.path)?;
+                outcomes.find(&file.borrow(), self.semantics, wanted[&*outcomes.path].as_ref()?)
+            };
+            Some(Choices { names: number, files: names.files.iter().map(choose).collect::<Option<_>>()? })
         })
     }
 

@@ -17,7 +17,6 @@ use std::task::{Context, Poll, Waker};
 use contract::{Address, DirLock, File, Fs, FsError, Holder, OpenMode};
 
 pub use self::file::SimFile;
-use crate::config::Persistence;
 use crate::digest::{DigestEventKind, bytes_hash};
 use crate::disk::device::{Access, CompletionTime};
 use crate::disk::inode::PAGE;
@@ -109,7 +108,10 @@ impl SimFs {
     }
 
     fn with<T>(&self, change: impl FnOnce(&mut KernelState, usize) -> T) -> T {
-        change(&mut self.kernel.state.borrow_mut(), self.owner.endpoint as usize)
+        let state = &mut *self.kernel.state.borrow_mut();
+        let node = self.owner.endpoint as usize;
+        state.disks[node].catch_up(state.now);
+        change(state, node)
     }
 
     /// Records an instantaneous change in the trace and the digest.
@@ -143,7 +145,7 @@ impl SimFs {
                 let offset = (pages.start * PAGE) as u64;
                 (file.borrow().id, offset, 0, disk.position(file, offset))
             }
-            DiskOperation::Flush { file, generation, .. } => (file.borrow().id, *generation, 0, 0),
+            DiskOperation::Flush { file, coverage, .. } => (file.borrow().id, coverage.generation, 0, 0),
             DiskOperation::SyncDir { covered, .. } => (0, *covered, 0, 0),
         };
         match access {
@@ -234,6 +236,11 @@ impl SimFs {
         self.with(|state, node| state.disks[node].tree.files().map(|file| file.borrow().size()).sum())
     }
 
+    /// The free bytes of the disk. `None` unless the fault [`NoSpace`](crate::fault::NoSpace) limits them.
+    pub fn space_left(&self) -> Option<u64> {
+        self.with(|state, node| state.disks[node].space_left())
+    }
+
     /// Renames a directory. The parent of `to` must exist, and `to` must not.
     ///
     /// # Errors
@@ -293,15 +300,16 @@ impl Fs for SimFs {
             if !disk.tree.is_directory(parent(path)) {
                 return Err(not_found(parent(path)));
             }
-            let inode = disk.new_file();
-            disk.tree.create(path, DirEntry::File(Rc::clone(&inode)));
+            let inode = disk.create(path);
             let id = inode.borrow().id;
             self.record(state, MetadataChange::Create, id, 0, path);
             Ok(inode)
         });
         let inode = found?;
         let failures = Rc::new(Cell::new(inode.borrow().reported_failures()));
-        let file = SimFile { fs: self.clone(), inode, path: path.into(), failures };
+        let id = inode.borrow().id;
+        let token = self.with(|state, node| state.disks[node].open_token(id));
+        let file = SimFile { fs: self.clone(), inode, path: path.into(), failures, _token: token };
         if mode == OpenMode::Truncate && file.inode.borrow().size() > 0 {
             file.set_len(0).await?;
         }
@@ -347,9 +355,7 @@ impl Fs for SimFs {
             self.operation().await;
             self.with(|state, node| {
                 if state.disks[node].tree.exists(&path) {
-                    let file = state.disks[node].tree.file(&path);
-                    state.disks[node].tree.remove(&path);
-                    file.iter().for_each(|file| state.disks[node].unlinked(file.borrow().id));
+                    state.disks[node].remove(&path);
                     state.disks[node].locks.forget(&path);
                     self.record(state, MetadataChange::Remove, 0, 0, &path);
                 }
@@ -362,17 +368,14 @@ impl Fs for SimFs {
         self.operation().await;
         let (from, to) = (normalize(from), normalize(to));
         self.with(|state, node| {
-            let persistence = state.disks[node].persistence;
-            let flushes_first = matches!(persistence, Persistence::Ext4Ordered | Persistence::Btrfs);
-            let tree = &mut state.disks[node].tree;
+            let tree = &state.disks[node].tree;
             let file = tree.file(from).ok_or_else(|| not_found(from))?;
             if !tree.is_directory(parent(to)) || tree.is_directory(to) {
                 return Err(not_found(to));
             }
             if from != to {
-                let (id, replaced) = (file.borrow().id, tree.file(to));
-                tree.rename(from, to, file, flushes_first);
-                replaced.iter().for_each(|file| state.disks[node].unlinked(file.borrow().id));
+                let id = file.borrow().id;
+                state.disks[node].rename(from, to, &file);
                 self.record(state, MetadataChange::Rename, id, 0, to);
             }
             Ok(())
@@ -383,7 +386,7 @@ impl Fs for SimFs {
         self.operation().await;
         let (from, to) = (normalize(from), normalize(to));
         self.with(|state, node| {
-            let tree = &mut state.disks[node].tree;
+            let tree = &state.disks[node].tree;
             let file = tree.file(from).ok_or_else(|| not_found(from))?;
             if !tree.is_directory(parent(to)) {
                 return Err(not_found(to));
@@ -396,7 +399,7 @@ impl Fs for SimFs {
                 });
             }
             let id = file.borrow().id;
-            tree.create(to, DirEntry::File(file));
+            state.disks[node].link(to, &file);
             self.record(state, MetadataChange::Link, id, 0, to);
             Ok(())
         })
@@ -406,11 +409,10 @@ impl Fs for SimFs {
         self.operation().await;
         let path = normalize(path);
         self.with(|state, node| {
-            let tree = &mut state.disks[node].tree;
+            let tree = &state.disks[node].tree;
             let file = tree.file(path).ok_or_else(|| not_found(path))?;
-            tree.remove(path);
             let id = file.borrow().id;
-            state.disks[node].unlinked(id);
+            state.disks[node].remove(path);
             self.record(state, MetadataChange::Remove, id, 0, path);
             if state.machine.is_some() {
                 state.removed((self.owner.endpoint, id), file.borrow().size());
@@ -436,7 +438,7 @@ impl Fs for SimFs {
             if !tree.is_directory(dir) {
                 return Err(not_found(dir));
             }
-            let covered = tree.sync_begins(dir);
+            let covered = state.disks[node].directory_sync_begins(dir);
             let fate = self.flush_fate(state, dir);
             Ok(self.submit(state, Access::FlushMetadata, 0, DiskOperation::SyncDir { covered, fate }, dir))
         });

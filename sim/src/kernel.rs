@@ -482,6 +482,7 @@ impl KernelState {
         let mut requests = self.requests.drain_where(|request| request.node == node);
         requests.sort_by_key(|request| request.number);
         self.digest.event(DigestEventKind::Crash, [self.now.0, self.code(node)]);
+        self.disks[node as usize].catch_up(self.now);
         let (digest, mut sectors) = (&mut self.digest, Vec::new());
         let report = self.disks[node as usize].power_loss(&requests, |aftermath| match aftermath {
             PowerLossEffect::Sector { file, sector, fate } => {
@@ -505,12 +506,14 @@ impl KernelState {
     }
 
     /// What a power loss may leave of a node's disk.
-    pub(crate) fn crash_states(&self, node: NodeId) -> CrashStates {
+    pub(crate) fn crash_states(&mut self, node: NodeId) -> CrashStates {
+        self.disks[node.slot()].catch_up(self.now);
         self.disks[node.slot()].crash_states(&self.in_flight(node))
     }
 
     /// A node's disk after the power loss with this draw number, or after a kill if `None`.
-    pub(crate) fn image(&self, node: NodeId, power_loss: Option<u64>) -> Image {
+    pub(crate) fn image(&mut self, node: NodeId, power_loss: Option<u64>) -> Image {
+        self.disks[node.slot()].catch_up(self.now);
         self.disks[node.slot()].image(&self.in_flight(node), power_loss)
     }
 

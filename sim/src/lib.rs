@@ -65,7 +65,8 @@
 //! size survived. A file whose creation did not survive is gone. A rename is atomic. `sync_dir` makes the changes in
 //! its directory durable, and all earlier ones. Syncing a file does not make its name durable. [`Persistence`] makes
 //! these rules weaker (`posix-weak`: any subset of names, garbage where only the size survived) or stronger
-//! (`ext4-ordered`, `xfs`, `btrfs`).
+//! (`posix-ordered`, `xfs`, `btrfs`). [`WorldSettings::ext4`] replaces them with ext4's: one journal orders all names and
+//! sizes, a synced file keeps its name, and old changes are durable without a sync.
 //!
 //! A killed process ([`World::kill`]) leaves the page cache intact, and its disk requests complete. A directory lock
 //! ([`Fs::lock`](contract::Fs::lock)) is released when its store is dropped or the process ends. [`CrashStates`] lists
@@ -135,7 +136,8 @@
 //! [`config`], [`rng`] and `queue`; then [`World`] with `kernel`, `network` (`effects`: one message over
 //! one link, `blocks`: partitions and clogs, `stream`: connections), `datagram`, `stream`, `timer`, `clock`, `gate`
 //! (pauses and computing), `machine` and `task`; then `disk` (`device` and `arm`: time, `inode`:
-//! content, `loss`: its loss in a crash, `tree`: names, `faults` and `sector_faults`: faults), `fs`,
+//! content, `loss`: its loss in a crash, `tree`: names, `changes` and `flush`: the effects of calls, `ext4`,
+//! `space`, `faults` and `sector_faults`: faults), `fs`,
 //! `crash_states` and `platter`; then [`fault`].
 //!
 //! ```
@@ -196,6 +198,7 @@ pub use crash_states::{Choices, CrashStates, Image};
 pub use digest::{Digest, NotADigest};
 pub use disk::device::Access;
 pub use disk::faults::SyncFailure;
+pub use disk::flush::SyncScope;
 pub use disk::loss::Fate;
 pub use env::SimEnv;
 pub use fault::{Fault, FaultId, Injected};

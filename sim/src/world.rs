@@ -288,7 +288,7 @@ impl<M> World<M> {
 
     /// Everything that [`World::crash`] may leave of a node's disk at this moment. Nothing changes.
     pub fn crash_states(&self, node: NodeId) -> CrashStates {
-        self.kernel().state.borrow().crash_states(node)
+        self.kernel().state.borrow_mut().crash_states(node)
     }
 
     /// Deprecated name of [`World::crash_states`].
@@ -300,12 +300,12 @@ impl<M> World<M> {
     /// The disk image that a crash now would leave. Each `number` draws one of the [crash states](World::crash_states).
     /// The world is unchanged.
     pub fn image_after_crash(&self, node: NodeId, number: u64) -> Image {
-        self.kernel().state.borrow().image(node, Some(number))
+        self.kernel().state.borrow_mut().image(node, Some(number))
     }
 
     /// The disk image that a kill now would leave, including the page cache. The world is unchanged.
     pub fn image_after_kill(&self, node: NodeId) -> Image {
-        self.kernel().state.borrow().image(node, None)
+        self.kernel().state.borrow_mut().image(node, None)
     }
 
     /// Installs an image as a node's disk.

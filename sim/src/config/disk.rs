@@ -206,18 +206,21 @@ pub enum Persistence {
     /// No guarantees. Any subset of name changes may survive, including either half of a rename. A size that survives
     /// without its data may expose garbage.
     PosixWeak,
-    /// ext4 with `data=ordered` and `auto_da_alloc`. Like `journalled`, but a size survives only with the data that it
-    /// exposes, and a rename over a file only with the new content.
+    /// `posix-ordered`: like `journalled`, but a size survives only with the data that it exposes, and a rename over a
+    /// file only with the new content. With [`WorldSettings::ext4`](super::WorldSettings::ext4), it is real ext4.
     Ext4Ordered,
-    /// XFS: as `ext4-ordered`, but a rename may survive without the content.
+    /// XFS: as `posix-ordered`, but a rename may survive without the content.
     Xfs,
-    /// Btrfs: as `ext4-ordered`, but copy-on-write, so pages are never torn.
+    /// Btrfs: as `posix-ordered`, but copy-on-write, so pages are never torn.
     Btrfs,
 }
 
 /// The submission modes by name.
 pub const SUBMISSIONS: [(&str, Submission); 3] =
     [("free", Submission::FREE), ("blocking", Submission::BLOCKING), ("ring", Submission::RING)];
+
+/// The name of [`Persistence::Ext4Ordered`] without [`WorldSettings::ext4`](super::WorldSettings::ext4).
+pub const POSIX_ORDERED: &str = "posix-ordered";
 
 /// The persistence models by name.
 pub const PERSISTENCES: [(&str, Persistence); 5] = [

@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 use contract::{NodeId, Seed};
 
 pub use self::disk::{
-    Arm, DISK_PROFILES, DiskConfig, Flash, Mechanics, PERSISTENCES, PageCache, Persistence, SUBMISSIONS,
-    Schedule, Submission, Volume, disk_profile,
+    Arm, DISK_PROFILES, DiskConfig, Flash, Mechanics, PERSISTENCES, POSIX_ORDERED, PageCache, Persistence,
+    SUBMISSIONS, Schedule, Submission, Volume, disk_profile,
 };
 pub use self::latency::{Latency, NotQuantiles, Quantiles};
 pub use self::machine::Machine;
@@ -121,6 +121,30 @@ pub struct WorldSettings {
     /// How much longer the sleeps of a command's polling thread may last.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub poll_slack: Option<Duration>,
+    /// Whether [`Persistence::Ext4Ordered`] has ext4's journal, delayed allocation and timed write-back.
+    /// `docs/ext4.md` lists the rules.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ext4: bool,
+    /// Whether a full disk counts the blocks of files, and not their sizes. A hole then takes no space until it is
+    /// written. Truncating a file frees space, and so does removing it once it is closed.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub sparse_files: bool,
+}
+
+impl WorldSettings {
+    /// Whether a disk with this persistence follows the rules of real ext4.
+    pub fn is_ext4(&self, persistence: Persistence) -> bool {
+        self.ext4 && persistence == Persistence::Ext4Ordered
+    }
+
+    /// The name of the rules that a disk with this persistence follows.
+    pub fn persistence_name(&self, persistence: Persistence) -> &'static str {
+        if persistence == Persistence::Ext4Ordered && !self.ext4 {
+            return POSIX_ORDERED;
+        }
+        let known = PERSISTENCES.iter().find(|(_, known)| *known == persistence);
+        known.expect("PERSISTENCES should name every model").0
+    }
 }
 
 /// CPU costs. A node works serially, and events wait while it is busy.

@@ -129,7 +129,15 @@ impl DiskFaults {
         (u64::from(word) * 1_000_000 < u64::from(ppm) << 32).then_some([a, b, c])
     }
 
-    /// Reserves space for file growth. Returns whether it fits.
+    /// Changes the free space of each fault that limits it.
+    pub(crate) fn change_space(&mut self, change: impl Fn(u64) -> u64) {
+        for (_, disk_fault) in &mut self.in_force {
+            disk_fault.space_left = disk_fault.space_left.map(&change);
+        }
+        self.combine();
+    }
+
+    /// Reserves space for file growth, until any fault begins or ends. Returns whether it fits.
     pub(crate) fn take_space(&mut self, bytes: u64) -> bool {
         let Some(left) = self.sum.as_mut().and_then(|sum| sum.space_left.as_mut()) else { return true };
         let fits = bytes <= *left;

@@ -12,6 +12,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::ext4::file::MetadataLog;
 use super::sector_faults::SectorFaults;
 
 /// The unit of the page cache, in bytes.
@@ -88,6 +89,10 @@ pub(crate) struct Inode {
     /// Its position on a hard disk.
     pub(crate) position: u64,
     pub(super) sector_faults: Option<Box<SectorFaults>>,
+    /// Whether `fallocate` has given each page a block. Such pages may lie beyond the size.
+    pub(super) reserved: Vec<bool>,
+    /// On ext4, this decides the size after a power loss, in place of `sizes`.
+    pub(super) log: Option<Box<MetadataLog>>,
 }
 
 /// The bits of the sectors that a part of a page touches.
@@ -118,6 +123,8 @@ impl Inode {
             size_changed: false,
             position: 0,
             sector_faults: None,
+            reserved: Vec::new(),
+            log: None,
         }
     }
 
@@ -130,9 +137,9 @@ impl Inode {
         self.size_changed
     }
 
-    /// How many changes of its size no flush has covered.
+    /// How many changes of its size a power loss may keep or lose.
     pub(crate) fn size_changes(&self) -> u64 {
-        self.sizes.len() as u64
+        self.log.as_ref().map_or(self.sizes.len(), |log| log.possible_appends()) as u64
     }
 
     /// How many bytes of `offset..offset + len` the file has.
@@ -269,11 +276,11 @@ impl Inode {
         }
     }
 
-    /// Truncates the file in a generation of its own, so that no other change shares its records.
-    fn cut(&mut self, len: u64) {
+    /// Sets the size in a generation of its own, so that no other change shares its records. Returns that generation.
+    pub(super) fn cut(&mut self, len: u64) -> u64 {
         self.generation += 1;
         for page in (len as usize / PAGE)..self.pages.len() {
-            if self.pages[page].content.is_none() {
+            if len >= self.size || self.pages[page].content.is_none() {
                 continue;
             }
             let from = (len as usize).saturating_sub(page * PAGE);
@@ -283,7 +290,7 @@ impl Inode {
             }
         }
         self.change_size(len);
-        self.generation += 1;
+        self.mark()
     }
 
     /// Issues a flush, which covers all completed writes. Returns its generation.

@@ -5,6 +5,8 @@
 //! each *unit* with un-flushed content is independently *dropped* (durable content), *kept* (one of its later
 //! contents), *torn* (a prefix of a later content, then the durable one) or *garbage*.
 //!
+//! On [ext4](super::ext4), the journal decides the size and the cuts.
+//!
 //! A unit is the device's atomic write size: a sector, or an aligned block of several. A sector can be torn only if the
 //! device promises less than that.
 //!
@@ -133,10 +135,12 @@ impl Inode {
         decider: &mut impl PowerLossDecider,
         mut on_effect: impl FnMut(u64, Fate),
     ) -> CrashReport {
-        let survive = decider.sizes(self.sizes.len() as u64);
-        let size = self.sizes.get(survive as usize).map_or(self.size, |change| change.before);
-        let durable_size = self.sizes.front().map_or(self.size, |change| change.before);
-        let cuts = self.cuts(survive);
+        let survive = decider.sizes(self.size_changes());
+        let SurvivingMetadata { size, durable_size, cuts, new_blocks } = match self.log.take() {
+            Some(log) => log.recover(self, survive as usize),
+            None => self.surviving_metadata(survive),
+        };
+        let cuts = Truncations(cuts);
         self.pages.resize_with((size.max(self.size) as usize).div_ceil(PAGE), Default::default);
 
         let mut by_page: BTreeMap<usize, Vec<UndoRecord>> = BTreeMap::new();
@@ -144,15 +148,16 @@ impl Inode {
             by_page.entry(record.page).or_default().push(record);
         }
         let forgotten = self.sector_faults_at_power_loss(&mut by_page);
-        let rules = SurvivalRules { semantics, size, durable_size, forgotten };
+        let rules = SurvivalRules { semantics, size, durable_size, forgotten, new_blocks };
         let mut report = CrashReport::default();
         for (number, records) in &by_page {
             // The page is missing if it was appended and later truncated away. There is nothing to restore, so skip it.
             let Some(page) = self.pages.get_mut(*number) else { continue };
             let newest = page.content.clone();
             let after = page.content.get_or_insert_with(zeros);
-            for at in (0..SECTORS).step_by(semantics.sectors_of_unit()) {
-                let sectors = at..at + semantics.sectors_of_unit();
+            let unit_len = rules.sectors_of_unit(*number);
+            for at in (0..SECTORS).step_by(unit_len) {
+                let sectors = at..at + unit_len;
                 let unit = AtomicSectorGroup::new(*number, sectors, records, &newest, &cuts);
                 unit.settle(&rules, decider, after, |sector, fate| {
                     report.count(fate);
@@ -164,14 +169,19 @@ impl Inode {
         report
     }
 
-    /// The unsynced cuts, of which those among the first `survive` size changes survive.
-    fn cuts(&self, survive: u64) -> Truncations {
+    /// The metadata if the first `survive` size changes survive.
+    fn surviving_metadata(&self, survive: u64) -> SurvivingMetadata {
         let after = self.sizes.iter().skip(1).map(|change| change.before).chain([self.size]);
         let cut = |(number, (change, to)): (u64, (&SizeChange, u64))| {
             let (generation, survives) = (change.generation, number < survive);
             (to < change.before).then_some(Truncation { generation, to, survives })
         };
-        Truncations((0..).zip(self.sizes.iter().zip(after)).filter_map(cut).collect())
+        SurvivingMetadata {
+            size: self.sizes.get(survive as usize).map_or(self.size, |change| change.before),
+            durable_size: self.sizes.front().map_or(self.size, |change| change.before),
+            cuts: (0..).zip(self.sizes.iter().zip(after)).filter_map(cut).collect(),
+            new_blocks: BTreeMap::new(),
+        }
     }
 
     /// Makes the current content durable and uncached.
@@ -191,6 +201,16 @@ impl Inode {
     }
 }
 
+/// The metadata of a file after a power loss.
+pub(crate) struct SurvivingMetadata {
+    pub(super) size: u64,
+    /// A file system that writes data first keeps the data from here to `size`.
+    pub(super) durable_size: u64,
+    pub(super) cuts: Vec<Truncation>,
+    /// The pages that only a commit makes visible, and whether one may have done so. Each appears whole or not at all.
+    pub(super) new_blocks: BTreeMap<usize, bool>,
+}
+
 /// The rules for all units of one file at one power loss.
 struct SurvivalRules {
     semantics: CrashSemantics,
@@ -198,15 +218,22 @@ struct SurvivalRules {
     durable_size: u64,
     /// Sectors that the device acknowledged and never wrote.
     forgotten: BTreeSet<u64>,
+    /// See [`SurvivingMetadata::new_blocks`].
+    new_blocks: BTreeMap<usize, bool>,
 }
 
 impl SurvivalRules {
+    fn sectors_of_unit(&self, page: usize) -> usize {
+        if self.new_blocks.contains_key(&page) { SECTORS } else { self.semantics.sectors_of_unit() }
+    }
+
     /// What a sector's fate must be, if the rules leave no choice.
     fn forced(&self, sector: u64) -> Option<Fate> {
         let start = sector * SECTOR as u64;
         let data_first =
             !matches!(self.semantics.persistence, Persistence::Journalled | Persistence::PosixWeak);
-        if start >= self.size || self.forgotten.contains(&sector) {
+        let is_hole = self.new_blocks.get(&(sector as usize / SECTORS)) == Some(&false);
+        if start >= self.size || is_hole || self.forgotten.contains(&sector) {
             return Some(Fate::Dropped);
         }
         let has_grown = self.size > self.durable_size && start + SECTOR as u64 > self.durable_size;
@@ -218,7 +245,7 @@ impl SurvivalRules {
     fn garbage_ppm(&self, sector: u64) -> u32 {
         let start = sector * SECTOR as u64;
         let weak = self.semantics.persistence == Persistence::PosixWeak && start >= self.durable_size;
-        match start < self.size {
+        match start < self.size && !self.new_blocks.contains_key(&(sector as usize / SECTORS)) {
             true if weak => self.semantics.garbage_ppm.max(500_000),
             true => self.semantics.garbage_ppm,
             false => 0,
@@ -387,10 +414,10 @@ impl SurvivalOdds {
 /// The unsynced cuts of a file, and whether they survive.
 struct Truncations(Vec<Truncation>);
 
-struct Truncation {
-    generation: u64,
-    to: u64,
-    survives: bool,
+pub(super) struct Truncation {
+    pub(super) generation: u64,
+    pub(super) to: u64,
+    pub(super) survives: bool,
 }
 
 impl Truncations {

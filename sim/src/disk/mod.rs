@@ -3,14 +3,18 @@
 //! This state outlives a crash of the node. See [`inode`] and [`tree`] for the effects of a power loss.
 
 mod arm;
+mod changes;
 pub(crate) mod device;
+mod ext4;
 pub(crate) mod faults;
+pub(crate) mod flush;
 pub(crate) mod inode;
 mod locks;
 pub(crate) mod loss;
 pub(crate) mod page_cache;
 pub(crate) mod requests;
 mod sector_faults;
+pub(crate) mod space;
 pub(crate) mod tree;
 
 use std::cell::RefCell;
@@ -23,11 +27,14 @@ use std::task::Waker;
 use contract::Time;
 
 use self::device::Device;
+use self::ext4::Ext4;
 use self::faults::{DiskFaults, FaultDecisionKind, SyncFailure};
-use self::inode::{Inode, SECTOR};
+use self::flush::Coverage;
+use self::inode::Inode;
 use self::locks::DirectoryLocks;
 use self::loss::{CrashSemantics, Fate, RandomLossDecider};
 use self::page_cache::LimitedCache;
+use self::space::OpenFiles;
 use self::tree::{DirectoryTree, SharedInode};
 use crate::config::{DiskConfig, Persistence, WorldSettings};
 use crate::crash_states::{CrashStates, Image};
@@ -57,6 +64,11 @@ pub(crate) struct Disk {
     pub(crate) is_linux: bool,
     /// See [`WorldSettings::sync_covers_name`].
     sync_covers_name: bool,
+    /// See [`WorldSettings::ext4`].
+    ext4: Option<Box<Ext4>>,
+    /// See [`WorldSettings::sparse_files`].
+    has_sparse_files: bool,
+    open_files: OpenFiles,
     /// `None` if the page cache has no limit.
     pub(crate) cache: Option<Box<LimitedCache>>,
     /// The reads that the page cache has served alone.
@@ -87,6 +99,9 @@ impl Disk {
             torn_unit: config.torn_unit.into(),
             is_linux: false,
             sync_covers_name: false,
+            ext4: None,
+            has_sparse_files: false,
+            open_files: OpenFiles::default(),
             cache: None,
             cache_hits: 0,
             reads_directly: false,
@@ -99,34 +114,10 @@ impl Disk {
     pub(crate) fn configure(&mut self, settings: &WorldSettings) {
         self.is_linux = settings.linux;
         self.sync_covers_name = settings.sync_covers_name;
+        self.ext4 = settings.is_ext4(self.persistence).then(Box::default);
+        self.has_sparse_files = settings.sparse_files;
         self.extent_bytes = settings.extent_bytes.unwrap_or(NonZeroU64::MAX);
         self.cache = settings.page_cache.map(|limit| Box::new(LimitedCache::new(limit)));
-    }
-
-    /// Gives a completed request its effect.
-    #[inline]
-    pub(crate) fn complete(&mut self, work: &DiskOperation) {
-        work.take_effect(&mut self.tree);
-        if let (true, DiskOperation::Flush { file, fate: FlushFate::Done, .. }) =
-            (self.sync_covers_name, work)
-        {
-            self.tree.sync_name_of(file);
-        }
-        match (&mut self.cache, work) {
-            (Some(cache), DiskOperation::WriteBack { pages, .. }) => cache.written(pages.len()),
-            (Some(cache), DiskOperation::Read { file, offset, len }) => {
-                let pages = file.borrow().page_range(*offset, *len);
-                cache.touch(file, pages);
-            }
-            _ => {}
-        }
-    }
-
-    /// Frees the cached pages of a file, unless it still has a name.
-    pub(crate) fn unlinked(&mut self, file: u64) {
-        if let Some(cache) = self.cache.as_mut().filter(|_| self.tree.path_of(file).is_none()) {
-            cache.forget(file);
-        }
     }
 
     pub(crate) fn reseed(&mut self, keys: &Keys, node: u64) {
@@ -135,7 +126,7 @@ impl Disk {
         self.faults.key = keys.key(Purpose::TROUBLE, node);
     }
 
-    pub(crate) fn new_file(&mut self) -> SharedInode {
+    fn new_file(&mut self) -> SharedInode {
         self.files += 1;
         let mut file = Inode::new(self.files);
         if let Some(capacity) = self.device.capacity() {
@@ -190,7 +181,7 @@ impl Disk {
         for (file, offset, data) in in_flight.iter().filter_map(|request| request.unfinished_write()) {
             // Skip writes to unlinked files, because those files do not survive a power loss.
             if let Some(file) = frozen.get(&file.borrow().id) {
-                file.borrow_mut().write_in_flight(offset, data);
+                self.write_in_flight(&mut file.borrow_mut(), offset, data);
             }
         }
         tree
@@ -204,11 +195,24 @@ impl Disk {
         assert!(self.files == 0 && self.operations == 0, "an image can be installed only on an unused disk");
         self.tree = image.tree;
         self.files = image.files;
+        // Only ext4 keeps these logs up to date.
+        if self.ext4.is_none() {
+            for file in self.tree.files() {
+                file.borrow_mut().log = None;
+            }
+        }
     }
 
     /// Empties the disk. Draw positions are kept, so that no draw repeats.
     pub(crate) fn wipe(&mut self) {
         self.tree = DirectoryTree::default();
+        self.stop_timers();
+    }
+
+    fn stop_timers(&mut self) {
+        if let Some(ext4) = &mut self.ext4 {
+            **ext4 = Ext4::default();
+        }
     }
 
     /// Removes a random file or folder from a disk without power. Returns its path.
@@ -322,10 +326,11 @@ impl Disk {
         self.cache.iter_mut().for_each(|cache| cache.power_loss());
         for request in in_flight {
             if let Some((file, offset, data)) = request.unfinished_write() {
-                file.borrow_mut().write_in_flight(offset, data);
+                self.write_in_flight(&mut file.borrow_mut(), offset, data);
             }
         }
         self.stalled.clear();
+        self.stop_timers();
         let draws = PowerLossRng { key: self.power_loss_key, slot: self.crashes << 40 };
         let semantics = self.semantics();
         draws.power_loss(&mut self.tree, semantics, on_effect)
@@ -354,8 +359,7 @@ impl PowerLossRng {
             tree.power_loss_in_any_order(|number| philox(key, slot, 1 + number)[2].is_multiple_of(2))
         } else {
             let survive = up_to(changes, wide(draw[0], draw[1]));
-            tree.power_loss(survive);
-            changes - survive
+            tree.power_loss(survive)
         };
         let mut report = CrashReport { directory_changes_lost: undone, ..CrashReport::default() };
         for file in tree.files() {
@@ -421,7 +425,7 @@ pub(crate) enum DiskOperation {
     Read { file: SharedInode, offset: u64, len: usize },
     Write { file: SharedInode, offset: u64, data: Vec<u8>, fate: WriteFate },
     WriteBack { file: SharedInode, pages: Range<usize> },
-    Flush { file: SharedInode, generation: u64, fate: FlushFate },
+    Flush { file: SharedInode, coverage: Coverage, commits: u64, fate: FlushFate },
     SyncDir { covered: u64, fate: FlushFate },
 }
 
@@ -449,41 +453,5 @@ fn rot(file: u64, sector: u64, content: &mut [u8]) {
     for at in 0..content.len() / 64 {
         let draw = philox(key, file, sector << 8 | at as u64);
         content[at * 64 + draw[0] as usize % 64] ^= 1 << (draw[1] % 8);
-    }
-}
-
-impl DiskOperation {
-    /// The request is done: it takes effect.
-    #[inline]
-    fn take_effect(&self, tree: &mut DirectoryTree) {
-        match self {
-            Self::Read { file, offset, len } => {
-                let mut file = file.borrow_mut();
-                if !file.is_bad(*offset, *len) {
-                    file.warm(*offset, *len);
-                }
-            }
-            Self::Write { fate: WriteFate::Fails, .. } | Self::WriteBack { .. } => {}
-            Self::Write { file, offset, data, fate } => {
-                file.borrow_mut().write(*offset, data);
-                if let WriteFate::Lost(elsewhere) = fate {
-                    file.borrow_mut().forget(*offset, data.len());
-                    if let Some((victim, first)) = elsewhere {
-                        for (sector, part) in (*first..).zip(data.chunks(SECTOR)) {
-                            victim.borrow_mut().damage(sector, |content| {
-                                content[..part.len()].copy_from_slice(part);
-                            });
-                        }
-                    }
-                }
-            }
-            Self::Flush { file, generation, fate } => match fate {
-                FlushFate::Done => file.borrow_mut().flush_ends(*generation),
-                FlushFate::Lies => {}
-                FlushFate::Fails(manner) => file.borrow_mut().flush_fails(*generation, *manner),
-            },
-            Self::SyncDir { covered, fate: FlushFate::Done } => tree.sync_ends(*covered),
-            Self::SyncDir { .. } => {}
-        }
     }
 }

@@ -58,6 +58,7 @@ impl KernelState {
         request.done = true;
         let (node, number, waker) = (request.node, request.number, request.waker.take());
         let is_flush = matches!(request.work, DiskOperation::Flush { .. } | DiskOperation::SyncDir { .. });
+        disk.catch_up(self.now);
         disk.complete(&request.work);
         if request.abandoned {
             self.requests.remove(ticket);
@@ -112,6 +113,9 @@ impl KernelState {
     fn change_disk_faults<T>(&mut self, node: NodeId, change: impl FnOnce(&mut DiskFaults) -> T) -> T {
         let (now, index) = (self.now, self.index(node.into()));
         let disk = &mut self.disks[node.slot()];
+        // All that happened until now falls under the old faults.
+        disk.catch_up(now);
+        disk.release_closed_files();
         let before = disk.slow_permille();
         let changed = change(&mut disk.faults);
         let speed = DiskSpeedChange { now, from: before, to: disk.slow_permille() };

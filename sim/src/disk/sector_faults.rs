@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::faults::SyncFailure;
+use super::flush::Coverage;
 use super::inode::{Inode, OldPageContent, PAGE, SECTOR, SECTORS, UndoRecord, zeros};
 
 #[derive(Clone, Debug, Default)]
@@ -100,13 +101,8 @@ impl Inode {
     }
 
     /// Fails a flush. Its sectors become clean without becoming durable.
-    pub(crate) fn flush_fails(&mut self, generation: u64, manner: SyncFailure) {
-        let mut records = Vec::new();
-        while self.undo.front().is_some_and(|record| record.generation <= generation) {
-            records.extend(self.undo.pop_front());
-            self.undo_dropped += 1;
-        }
-        for record in records {
+    pub(crate) fn flush_fails(&mut self, coverage: &Coverage, manner: SyncFailure) {
+        for record in self.take_records(|record| coverage.includes(record)) {
             for bit in (0..SECTORS).filter(|bit| record.sectors & 1 << bit != 0) {
                 let sector = (record.page * SECTORS + bit) as u64;
                 let before = record.before(bit);

@@ -21,7 +21,7 @@ pub(crate) enum DirEntry {
 }
 
 /// One atomic change of names.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 struct DirectoryChange {
     /// The directories whose entries changed.
     directories: [Rc<str>; 2],
@@ -178,8 +178,27 @@ impl DirectoryTree {
         self.unsynced.len() as u64
     }
 
-    /// Applies a power loss that keeps only the first `survive` unsynced changes.
-    pub(crate) fn power_loss(&mut self, survive: u64) {
+    /// How many changes are durable.
+    pub(crate) fn committed(&self) -> u64 {
+        self.synced
+    }
+
+    /// How many changes there have been.
+    pub(crate) fn position(&self) -> u64 {
+        self.synced + self.unsynced()
+    }
+
+    /// Adds a change without names, which orders a file's metadata among them. Returns the position after it.
+    pub(crate) fn add_entry(&mut self) -> u64 {
+        self.unsynced.push_back(DirectoryChange::default());
+        self.position()
+    }
+
+    /// Applies a power loss that keeps only the first `survive` unsynced changes. Returns how many changes of names it
+    /// undoes.
+    pub(crate) fn power_loss(&mut self, survive: u64) -> u64 {
+        let undone =
+            self.unsynced.range(survive as usize..).filter(|change| !change.after.is_empty()).count();
         while self.unsynced() > survive {
             let change = self
                 .unsynced
@@ -193,6 +212,10 @@ impl DirectoryTree {
             }
         }
         self.sync_ends(self.synced + survive);
+        for file in self.files() {
+            file.borrow_mut().apply_commits(self.synced);
+        }
+        undone as u64
     }
 
     /// Applies a power loss without ordering guarantees. `survives` decides for each changed name whether the change is

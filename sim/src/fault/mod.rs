@@ -459,6 +459,7 @@ impl<M> World<M> {
 
     fn damage(&self, node: NodeId, clusters: u32, sectors: u32, unreadable: bool) {
         let state = &mut *self.kernel().state.borrow_mut();
+        state.disks[node.slot()].catch_up(state.now);
         state.stats.disk_troubles += state.disks[node.slot()].damage(clusters, sectors, unreadable);
     }
 }

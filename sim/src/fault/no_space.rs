@@ -10,7 +10,8 @@ use super::parameters::{Measure, Parameters};
 use crate::disk::faults::DiskFault;
 use crate::world::World;
 
-/// Files can grow only by the remaining space. Space freed during the fault does not count.
+/// Files can grow only by the remaining space. Space freed during the fault counts only with
+/// [sparse files](crate::WorldSettings::sparse_files).
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct NoSpace {
     /// The node that owns the disk.

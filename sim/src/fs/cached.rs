@@ -62,6 +62,12 @@ impl SimFile {
 
     /// Applies a write in memory. It takes time only if too many pages are dirty.
     pub(super) async fn write_to_cache(&self, write: &DiskOperation) {
+        let (offset, len) = self.apply_in_memory(write);
+        self.dirty(offset, len).await;
+    }
+
+    /// Applies a write without the device. Returns its offset and length.
+    pub(super) fn apply_in_memory(&self, write: &DiskOperation) -> (u64, usize) {
         let DiskOperation::Write { offset, data, .. } = write else {
             unreachable!("only a write can go to the page cache: {write:?}")
         };
@@ -74,7 +80,7 @@ impl SimFile {
             });
             state.disks[node].complete(write);
         });
-        self.dirty(*offset, data.len()).await;
+        (*offset, data.len())
     }
 
     /// Marks a part as dirty, and begins the write-back that this makes due.

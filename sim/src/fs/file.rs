@@ -1,6 +1,7 @@
 //! An open file of the simulated file system.
 
 use std::cell::Cell;
+use std::ops::Range;
 use std::rc::Rc;
 
 use contract::{File, FsError};
@@ -9,8 +10,11 @@ use super::cached::wait_for;
 use super::{MetadataChange, SimFs, io_error};
 use crate::disk::device::Access;
 use crate::disk::faults::{FaultDecisionKind, SyncFailure};
+use crate::disk::flush::{SyncScope, pages_of};
+use crate::disk::inode::Inode;
+use crate::disk::space::OpenToken;
 use crate::disk::tree::SharedInode;
-use crate::disk::{DiskOperation, FlushFate, WriteFate};
+use crate::disk::{Disk, DiskOperation, FlushFate, WriteFate};
 
 /// An open file of a [`SimFs`].
 #[derive(Clone)]
@@ -20,6 +24,8 @@ pub struct SimFile {
     pub(super) path: Rc<str>,
     /// How many sync failures this handle and its clones have seen.
     pub(super) failures: Rc<Cell<u64>>,
+    /// Keeps the space of a removed file taken.
+    pub(super) _token: Option<OpenToken>,
 }
 
 impl SimFile {
@@ -36,24 +42,94 @@ impl SimFile {
     /// How many of `len` bytes at an offset one `write` takes. On Linux, a write that fills the disk is short, and only
     /// the next one fails (write(2)).
     pub fn write_len(&self, offset: u64, len: usize) -> usize {
-        let left =
-            self.fs.with(|state, node| state.disks[node].faults.sum()?.space_left.filter(|_| state.is_linux));
-        let room = left.map(|left| self.size().saturating_add(left).saturating_sub(offset));
-        room.filter(|room| *room > 0).map_or(len, |room| room.min(len as u64) as usize)
+        let fitting = self.fs.with(|state, node| {
+            state.is_linux.then(|| state.disks[node].fitting_len(&self.inode.borrow(), offset, len))
+        });
+        fitting.filter(|fitting| *fitting > 0).unwrap_or(len)
+    }
+
+    /// The bytes of the file that are written or reserved. Holes do not count.
+    pub fn allocated_bytes(&self) -> u64 {
+        self.inode.borrow().allocated_bytes()
+    }
+
+    /// Makes the pages durable that a range touches, and the size that they need. `0..u64::MAX` is the whole file.
+    ///
+    /// # Errors
+    /// [`FsError::Io`] if a sync of the file has failed, and this handle has not reported that yet.
+    pub async fn sync_range(&self, bytes: Range<u64>, scope: SyncScope) -> Result<(), FsError> {
+        self.fs.flush_operation().await;
+        let access = if self.inode.borrow().size_changed() { Access::FlushMetadata } else { Access::Flush };
+        // The flush covers only the writes so far, although later ones may come during the write-back.
+        let (coverage, commits) =
+            self.fs.with(|state, node| state.disks[node].flush_begins(&self.inode, pages_of(&bytes), scope));
+        if self.fs.with_cache(|_| ()).is_some() {
+            Box::pin(wait_for(self.fs.write_back(Some(self.id())))).await;
+        }
+        let submitted = self.fs.with(|state, _| {
+            let fate = self.fs.flush_fate(state, &self.path);
+            let work = DiskOperation::Flush { file: self.file(), coverage, commits, fate };
+            self.fs.submit(state, access, 0, work, &self.path)
+        });
+        // On ext4 with `data=journal`, a sync whose write fails still returns success. The next sync reports the error.
+        let reports_late = matches!(
+            self.fs.finish(submitted).await,
+            DiskOperation::Flush { fate: FlushFate::Fails(SyncFailure::Ext4Data), .. }
+        );
+        let mut known = self.failures.get();
+        let fails = !reports_late && self.inode.borrow_mut().report_failure(&mut known);
+        self.failures.set(known);
+        if fails { Err(io_error(&self.path, "sync")) } else { Ok(()) }
+    }
+
+    /// Takes the space for a range, as fallocate(2) does. The file grows to the range's end, unless it `keeps_size`.
+    ///
+    /// # Errors
+    /// [`FsError::NoSpace`] if the range's holes do not fit. Nothing changes then.
+    pub async fn reserve(&self, bytes: Range<u64>, keeps_size: bool) -> Result<(), FsError> {
+        self.fs.operation().await;
+        self.require_space(|disk, file| disk.reserve(file, &bytes))?;
+        if !keeps_size && bytes.end > self.size() {
+            self.resize(MetadataChange::SetLen, bytes.end);
+        }
+        Ok(())
+    }
+
+    /// Writes as a store through a shared mapping does: at once, without errors, and only within the file's size.
+    pub fn store(&self, offset: u64, bytes: &[u8]) {
+        let len = self.inode.borrow().available(offset, bytes.len());
+        if len == 0 || !self.fs.kernel.is_alive(self.fs.owner) {
+            return;
+        }
+        let range = offset..offset + len as u64;
+        // The store has happened already, so a full disk cannot refuse it.
+        self.fs.with(|state, node| state.disks[node].take_space_to_write(&self.inode.borrow(), &range));
+        let data = bytes[..len].to_vec();
+        self.apply_in_memory(&DiskOperation::Write {
+            file: self.file(),
+            offset,
+            data,
+            fate: WriteFate::Done,
+        });
+        self.fs.with_cache(|cache| cache.mark_dirty(&self.inode, pages_of(&range)));
+    }
+
+    /// Tells the file system that a program has closed the file. [ext4](crate::WorldSettings::ext4) then begins to write
+    /// a file that was truncated to nothing. The handle stays usable.
+    pub fn close(&self) {
+        if self.fs.kernel.is_alive(self.fs.owner) {
+            self.fs.with(|state, node| state.disks[node].close(&self.inode));
+        }
     }
 
     fn file(&self) -> SharedInode {
         Rc::clone(&self.inode)
     }
 
-    /// Whether there is space for the file to grow to a size.
-    fn grow(&self, size: u64) -> Result<(), FsError> {
-        let growth = size.saturating_sub(self.inode.borrow().size());
-        if growth == 0 {
-            return Ok(());
-        }
+    /// Fails unless `take` finds enough space.
+    fn require_space(&self, take: impl FnOnce(&mut Disk, &mut Inode) -> bool) -> Result<(), FsError> {
         self.fs.with(|state, node| {
-            if state.disks[node].faults.take_space(growth) {
+            if take(&mut state.disks[node], &mut self.inode.borrow_mut()) {
                 return Ok(());
             }
             self.fs.record_fault(state, "has no space for", &self.path);
@@ -74,9 +150,9 @@ impl SimFile {
     }
 
     fn resize(&self, what: MetadataChange, len: u64) {
-        self.fs.with(|state, _| {
+        self.fs.with(|state, node| {
             let (id, before) = (self.inode.borrow().id, self.inode.borrow().size());
-            self.inode.borrow_mut().set_len(len);
+            state.disks[node].resize(&self.inode, len);
             if state.machine.is_some() && matches!(what, MetadataChange::Allocate) {
                 // A real server preallocates a file by writing zeros, so simulate the cost of writing the added bytes.
                 state.wrote((self.fs.owner.endpoint, id), len - before);
@@ -130,7 +206,8 @@ impl File for SimFile {
     async fn write_at(&self, offset: u64, buf: Vec<u8>) -> (Result<(), FsError>, Vec<u8>) {
         self.fs.operation().await;
         let len = buf.len();
-        if let Err(error) = self.grow(offset + len as u64) {
+        let bytes = offset..offset + len as u64;
+        if let Err(error) = self.require_space(|disk, file| disk.take_space_to_write(file, &bytes)) {
             return (Err(error), buf);
         }
         let is_cached = self.fs.with_cache(|_| ()).is_some();
@@ -165,35 +242,15 @@ impl File for SimFile {
         }
     }
 
-    async fn sync_data(&self) -> Result<(), FsError> {
-        self.fs.flush_operation().await;
-        let access = if self.inode.borrow().size_changed() { Access::FlushMetadata } else { Access::Flush };
-        // The flush covers only the writes so far, although later ones may come during the write-back.
-        let generation = self.inode.borrow_mut().flush_begins();
-        if self.fs.with_cache(|_| ()).is_some() {
-            Box::pin(wait_for(self.fs.write_back(Some(self.id())))).await;
-        }
-        let submitted = self.fs.with(|state, _| {
-            let fate = self.fs.flush_fate(state, &self.path);
-            let work = DiskOperation::Flush { file: self.file(), generation, fate };
-            self.fs.submit(state, access, 0, work, &self.path)
-        });
-        // On ext4 with `data=journal`, a sync whose write fails still returns success. The next sync reports the error.
-        let reports_late = matches!(
-            self.fs.finish(submitted).await,
-            DiskOperation::Flush { fate: FlushFate::Fails(SyncFailure::Ext4Data), .. }
-        );
-        let mut known = self.failures.get();
-        let fails = !reports_late && self.inode.borrow_mut().report_failure(&mut known);
-        self.failures.set(known);
-        if fails { Err(io_error(&self.path, "sync")) } else { Ok(()) }
+    fn sync_data(&self) -> impl Future<Output = Result<(), FsError>> {
+        self.sync_range(0..u64::MAX, SyncScope::Data)
     }
 
     async fn allocate(&self, len: u64) -> Result<(), FsError> {
         self.fs.operation().await;
         let size = self.inode.borrow().size();
         if len > size {
-            self.grow(len)?;
+            self.require_space(|disk, file| disk.reserve(file, &(size..len)))?;
             self.resize(MetadataChange::Allocate, len);
             if self.fs.with_cache(|_| ()).is_some() {
                 // On real files, `allocate` writes zeros, so that later flushes need no metadata.
@@ -205,7 +262,7 @@ impl File for SimFile {
 
     async fn set_len(&self, len: u64) -> Result<(), FsError> {
         self.fs.operation().await;
-        self.grow(len)?;
+        self.require_space(|disk, file| disk.take_space_to_resize(file, len))?;
         self.resize(MetadataChange::SetLen, len);
         Ok(())
     }
