@@ -3,6 +3,7 @@
 //! A loss is no finding in itself, because a replica may lose what a quorum holds. It is evidence for a later finding.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Range;
 use std::path::Path;
 use std::rc::Rc;
 
@@ -18,6 +19,8 @@ use crate::workload::kv::value_labels;
 const WRITES_MAX: usize = 4096;
 /// How much of a write without a client's value is compared after a crash.
 const SAMPLE_BYTES: usize = 64;
+/// A sync of a range covers whole pages.
+const PAGE_BYTES: u64 = 4096;
 /// How many losses a finding lists.
 const LOSSES_MAX: usize = 3;
 
@@ -35,6 +38,8 @@ struct UnsyncedWrite {
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum SyncState {
     None,
+    /// Only syncs of other ranges have followed, the latest at this time.
+    Missed(Time),
     Began(Time),
     /// Linux then marks the pages clean, so no later sync writes them.
     Failed(Time),
@@ -43,7 +48,7 @@ enum SyncState {
 impl SyncState {
     fn cause(self) -> LossCause {
         match self {
-            Self::None => LossCause::NoSync,
+            Self::None | Self::Missed(_) => LossCause::NoSync,
             Self::Began(_) => LossCause::UnfinishedSync,
             Self::Failed(_) => LossCause::FailedSync,
         }
@@ -157,9 +162,17 @@ impl WriteLedger {
     }
 
     pub(crate) fn sync_begins(&mut self, node: NodeId, at: Time, file: u64) {
-        self.writes_to(node, file)
-            .filter(|write| write.sync == SyncState::None)
-            .for_each(|write| write.sync = SyncState::Began(at));
+        self.range_sync_begins(node, at, file, 0..u64::MAX);
+    }
+
+    pub(crate) fn range_sync_begins(&mut self, node: NodeId, at: Time, file: u64, bytes: Range<u64>) {
+        let pages = |bytes: Range<u64>| bytes.start / PAGE_BYTES..bytes.end.div_ceil(PAGE_BYTES);
+        let synced = pages(bytes);
+        for write in self.writes_to(node, file).filter(|write| write.sync.cause() == LossCause::NoSync) {
+            let written = pages(write.offset..write.offset + write.len as u64);
+            let is_covered = synced.start <= written.start && written.end <= synced.end;
+            write.sync = if is_covered { SyncState::Began(at) } else { SyncState::Missed(at) };
+        }
     }
 
     pub(crate) fn sync_fails(&mut self, node: NodeId, at: Time, file: u64) {
@@ -217,6 +230,9 @@ impl WriteLedger {
                 SyncState::Began(began) => format!(
                     "the fsync of that file began at {began}, but had not finished when {node} lost power at {at}"
                 ),
+                SyncState::Missed(missed) => {
+                    format!("the sync at {missed} covered another range, and {node} lost power at {at}")
+                }
                 SyncState::None => format!("no fsync of that file followed before {node} lost power at {at}"),
             };
             let sentences = [
