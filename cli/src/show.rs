@@ -4,13 +4,14 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use testbed::RunSpec;
-use testbed::report::{Fired, GuestReport};
+use testbed::report::{Fired, GuestReport, NodeAnswers};
 use testbed::spec::MaelstromSpec;
 use testbed::view::wording::{headline, plain};
 use testbed::{Bug, RunResult, Verdict};
 
 use crate::term::{OutputStream, Style, Terminal};
-use crate::text::{bytes, count, counted, short, span, table};
+use crate::text::{bytes, count, counted, one_line, short, span, table};
+use crate::wrap::wrapped;
 
 /// How many faults the summary of a run of commands lists.
 const LAST_FAULTS: usize = 5;
@@ -85,10 +86,29 @@ fn maelstrom_figures(
     guests.malformed_reply.iter().for_each(|reply| line("warning", reply.clone()));
 }
 
+/// The answers and errors by node and operation.
+fn answer_table(answers: &[NodeAnswers]) -> String {
+    if answers.is_empty() {
+        return String::new();
+    }
+    let mut cells = vec![Vec::from(["by node", "answers", "errors"].map(str::to_owned))];
+    let mut errors = vec![Some("commonest error")];
+    for row in answers {
+        let node = row.node.map_or("any".to_owned(), |node| node.to_string());
+        cells.push(vec![format!("  {node} {}", row.operation), count(row.answered), count(row.errors)]);
+        errors.push(row.commonest_error.as_deref());
+    }
+    let line = |(counts, error): (&str, Option<&str>)| match error {
+        Some(error) => wrapped(&format!("{counts}  "), &one_line(error)) + "\n",
+        None => format!("{counts}\n"),
+    };
+    table(0, &cells).lines().zip(errors).map(line).collect()
+}
+
 /// The whole report of a run that took `took` on this machine.
 pub(crate) fn report(
     spec: &RunSpec,
-    RunResult { report, measurements, guests, .. }: &RunResult,
+    RunResult { report, measurements, guests, answers, warnings, .. }: &RunResult,
     took: Duration,
     verbose: bool,
     out: OutputStream,
@@ -154,17 +174,20 @@ pub(crate) fn report(
                     count(report.world.disk_reads)
                 ),
             );
-            line(
-                "cluster did",
-                format!(
-                    "{}, {}, {} entries applied, {} journal records in {} group commits",
-                    counted(report.seen.elections, "election"),
-                    counted(report.world.crashes, "crash"),
-                    count(report.seen.entries_applied),
-                    count(report.storage.journal_records),
-                    count(report.storage.journal_flushes)
-                ),
-            );
+            // Only the built-in servers and programs report these.
+            if guests.is_none() {
+                line(
+                    "cluster did",
+                    format!(
+                        "{}, {}, {} entries applied, {} journal records in {} group commits",
+                        counted(report.seen.elections, "election"),
+                        counted(report.world.crashes, "crash"),
+                        count(report.seen.entries_applied),
+                        count(report.storage.journal_records),
+                        count(report.storage.journal_flushes)
+                    ),
+                );
+            }
         }
     }
     let value = |name: &str| measurements.value(name).expect("the summary should name only known measures");
@@ -186,8 +209,17 @@ pub(crate) fn report(
     if measurements.includes_preload() && report.verdict == Verdict::Ok {
         line("warning", "the preload outlasted the warm-up; lengthen it".to_owned());
     }
-    line("faults", report.extent.to_string());
+    for warning in warnings {
+        line("warning", warning.to_string());
+    }
+    // A command promises nothing to Seedbed, so the fault limit matters only where it has had an effect.
+    if guests.is_none() || report.extent.withheld > 0 || !report.extent.damaged.is_empty() {
+        line("faults", report.extent.to_string());
+    }
     line("digest", report.digest.to_string());
+    if guests.is_some() {
+        text += &answer_table(answers);
+    }
     text += &evidence(&report.verdict);
     let shown = report.counts().filter(|(_, n)| verbose || *n > 0);
     let table_lines: Vec<_> = shown.map(|(name, n)| vec![name.to_owned(), count(n)]).collect();

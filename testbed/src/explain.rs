@@ -117,7 +117,8 @@ pub fn explain_spec(
         FindingKind::Liveness | FindingKind::StuckLock | FindingKind::Cost | FindingKind::Expectation
     );
     if !is_judged_at_end {
-        // Maelstrom's final reads follow the end of the load, so that end must stay.
+        base.read_back.at_end &= failure >= base.until;
+        // Final reads follow the end of the load, so that end must stay.
         let until = if base.has_overtime() { base.until } else { failure + GRACE };
         (base.until, base.checks.liveness, base.expectations) = (until, None, Vec::new());
         // A shrunk run stops at its failure, while some faults are still active. The reruns last `GRACE` longer, so

@@ -71,7 +71,12 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     if args.json {
         let mut document = json!({ "report": &report, "plan": released_plan(&spec), "reproduce": &again });
         document["measures"] = json!(run.measurements.all());
-        run.guests.iter().for_each(|guests| document["unsupported_calls"] = json!(guests.unsupported_calls));
+        document["answers"] = json!(run.answers);
+        document["warnings"] = json!(run.warnings);
+        if let Some(guests) = &run.guests {
+            document["unsupported_calls"] = json!(guests.unsupported_calls);
+            document["gaps"] = json!(guests.gaps);
+        }
         term.json(&document);
     }
     let out = Terminal::people(args.json);

@@ -43,6 +43,7 @@ pub(super) fn run(
         }
         spec.until.0 = spec.until.0.min(until.as_nanos().try_into().unwrap_or(u64::MAX));
         // These judge a whole run.
+        spec.read_back.at_end &= until > end;
         spec.checks.liveness = spec.checks.liveness.filter(|_| spec.until >= spec.quiet_from);
         spec.expectations.clear();
     }

@@ -49,6 +49,7 @@ pub mod workload;
 
 #[cfg(feature = "sql-clients")]
 pub use client::sql;
+pub use client::{Agenda, Request};
 pub use harness::Harness;
 pub use harness::context::{RunContext, RunResult, TraceSink};
 pub use harness::recording::NotRecorded;

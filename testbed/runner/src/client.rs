@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use contract::kv::Op;
 use contract::{Address, ClientId, GroupId, OpId, Outcome, Response, Time, TimerId};
-use run::RunSpec;
 use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
-use run::workload::KeyValueWorkload;
+use run::workload::FinalStep;
+use run::{Agenda, Request, RunSpec};
 use transaction::{FinishedRequest, Session};
 
 use crate::client_env::Env;
@@ -22,7 +22,7 @@ use crate::transport::SimTransport;
 
 pub use run::records::Records;
 
-/// The timer for the next arrival. All other timers of a client belong to its session.
+/// The timer for the next arrival, or for a pause of the final reads. All other timers of a client belong to its session.
 const ARRIVAL: TimerId = TimerId(0);
 
 /// One client.
@@ -32,7 +32,10 @@ pub(crate) struct KvClientDriver {
     session: Session<Op>,
     arrivals: Arrivals,
     timeout: Duration,
-    ops: KeyValueWorkload,
+    agenda: Agenda<Op>,
+    /// The final reads begin at this time.
+    load_end: Time,
+    is_load_over: bool,
     records: SharedRecords,
     /// The operation in flight, and its start time.
     under_way: Option<(OpId, Time)>,
@@ -61,7 +64,9 @@ impl KvClientDriver {
             session: Session::new(me, SimTransport::new(&env, spec, records), least..=most, retries),
             arrivals: Arrivals::new(spec, me),
             timeout: workload.timeout,
-            ops: KeyValueWorkload::new(spec, me, records),
+            agenda: Agenda::key_value(spec, me, records),
+            load_end: spec.load_end(),
+            is_load_over: false,
             records: SharedRecords::clone(records),
             under_way: None,
             arrived: 0,
@@ -73,7 +78,7 @@ impl KvClientDriver {
     }
 
     fn await_arrival(&mut self) {
-        let gap = self.arrivals.next_gap();
+        let gap = self.arrivals.next_gap().min(self.load_end.since(self.env.now()));
         self.env.set_timer(ARRIVAL, gap..=gap);
     }
 
@@ -83,11 +88,14 @@ impl KvClientDriver {
             let ended = self.session.on_timer(timer);
             return self.ended(ended);
         }
-        if self.only.as_ref().is_none_or(|only| only.contains(&self.arrived)) {
-            self.queued.push_back((self.arrived, self.env.now()));
+        self.is_load_over = self.env.now() >= self.load_end;
+        if !self.is_load_over {
+            if self.only.as_ref().is_none_or(|only| only.contains(&self.arrived)) {
+                self.queued.push_back((self.arrived, self.env.now()));
+            }
+            self.arrived += 1;
+            self.await_arrival();
         }
-        self.arrived += 1;
-        self.await_arrival();
         if self.under_way.is_none() {
             self.invoke_next();
         }
@@ -99,15 +107,30 @@ impl KvClientDriver {
         self.ended(ended);
     }
 
-    fn invoke_next(&mut self) {
-        let (arrival, due, op) = loop {
-            let Some((arrival, due)) = self.queued.pop_front() else { return };
-            if let Some(op) = self.ops.generate(arrival, due) {
-                break (arrival, due, op);
+    fn next_request(&mut self, now: Time) -> Option<Request<Op>> {
+        while !self.is_load_over {
+            if let Some(request) = self.agenda.next_request(now) {
+                return Some(request);
             }
-        };
-        self.records.borrow_mut().arrived(self.me, due);
+            let (arrival, due) = self.queued.pop_front()?;
+            self.agenda.arrive(arrival, due);
+        }
+        match self.agenda.final_step(now)? {
+            FinalStep::Perform(request) => Some(request),
+            FinalStep::Pause(pause) => {
+                self.env.set_timer(ARRIVAL, pause..=pause);
+                None
+            }
+            _ => unreachable!("a final step is a request or a pause"),
+        }
+    }
+
+    fn invoke_next(&mut self) {
         let now = self.env.now();
+        let Some(Request { operation: op, arrival, due, .. }) = self.next_request(now) else { return };
+        if let Some(due) = due {
+            self.records.borrow_mut().arrived(self.me, due);
+        }
         let id = self.records.borrow_mut().invoke(now, self.me, arrival, op.clone());
         self.under_way = Some((id, now));
         self.session.ask(GroupId(0), op, self.timeout);
@@ -124,7 +147,7 @@ impl KvClientDriver {
             Some(other) => unreachable!("unexpected answer to a key-value request: {other}"),
             None => Outcome::Unknown,
         };
-        self.ops.learn(&op, &outcome);
+        self.agenda.learn(&op, &outcome, self.env.now());
         self.records.borrow_mut().complete(self.env.now(), self.me, under_way, outcome);
         self.invoke_next();
     }

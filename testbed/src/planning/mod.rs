@@ -143,7 +143,10 @@ impl Scenario {
         let expects_linux = self.commands().is_some() || setup.as_ref().is_some_and(|it| it.expects_linux);
         spec.settings.linux = cluster.kernel.as_ref().map_or(expects_linux, |it| it.value.text == "linux");
         spec.settings.message_batches = setup.as_ref().is_some_and(|setup| setup.on_tokio);
-        if self.commands().is_some() || setup.is_some_and(|setup| setup.command.is_some()) {
+        let runs_commands = self.commands().is_some() || setup.is_some_and(|setup| setup.command.is_some());
+        if runs_commands {
+            self.refuse_requests()?;
+            spec.spares_set_up = true;
             spec.settings.poll_slack =
                 Some(choices.make("cpu.poll-slack", &file.cpu.poll_slack)).filter(|it| !it.is_zero());
         }
@@ -155,13 +158,15 @@ impl Scenario {
         spec.settings.old_datagrams = self.lists_fault(Kind::Redeliver)
             || self.swarm.as_ref().is_some_and(|swarm| swarm.kinds.contains(&Kind::Redeliver));
         spec.recovery = self.recovery(choices);
-        spec.key_accesses = self.key_accesses(choices);
+        spec.read_back = self.read_back(runs_commands);
+        spec.vacuity = self.vacuity(runs_commands);
         spec.warm_up = file.budget.warm_up.as_ref().map(|given| choices.make("budget.warm-up", &given.value));
         spec.staleness =
             file.check.staleness.as_ref().map(|given| choices.make("check.staleness", &given.value));
         spec.transactions = transactions;
         spec.placement = self.placement(choices);
         spec.sql = sql::spec(cluster, isolation);
+        spec.key_accesses = self.key_accesses(spec.sql.is_some(), choices);
         spec.maelstrom = self.maelstrom(choices);
         spec.founders = founders;
         spec.limits = if file.limits.text == "any" { Limits::Any } else { Limits::Survivable };
@@ -187,6 +192,16 @@ impl Scenario {
         spec.engine.lists_files = self.lists_fault(Kind::LostFile)
             || spec.faults().any(|fault| fault.action.kind == Kind::LostFile);
         Ok(spec)
+    }
+
+    /// An operator's request would count as fired, although no command hears of it.
+    fn refuse_requests(&self) -> Result<(), ScenarioError> {
+        let Some(fault) = self.faults.iter().find(|fault| fault.action.kind.is_request()) else {
+            return Ok(());
+        };
+        let kind = fault.action.kind;
+        let message = format!("a command cannot receive `{kind}`; send it from `cluster.beside` instead");
+        Err(self.error_at(&fault.span, &message))
     }
 
     fn lists_fault(&self, kind: Kind) -> bool {

@@ -10,7 +10,10 @@ use crate::registry;
 use crate::scenario::sections::Workload;
 use crate::scenario::{Scenario, numbered};
 use crate::spec::{KeyAccess, KeyDistribution};
-use crate::workload::{call_kinds, own_operations, transactions};
+use crate::workload::{RETIRING_KINDS, call_kinds, own_operations, transactions};
+
+/// Some anomalies need a race on a new row, such as the G2 of PostgreSQL 12.3 (Jepsen's analysis of that version).
+const SQL_WRITES_PER_KEY: u32 = 8;
 
 impl Scenario {
     fn named_workloads(&self) -> impl Iterator<Item = (String, &Workload)> {
@@ -24,14 +27,15 @@ impl Scenario {
     }
 
     /// Empty if all workloads have the default.
-    pub(super) fn key_accesses(&self, choices: RandomStreams) -> Vec<KeyAccess> {
-        let all =
-            Vec::from_iter(self.named_workloads().map(|(name, given)| key_access(&name, given, choices)));
+    pub(super) fn key_accesses(&self, is_sql: bool, choices: RandomStreams) -> Vec<KeyAccess> {
+        let all = Vec::from_iter(
+            self.named_workloads().map(|(name, given)| key_access(&name, given, is_sql, choices)),
+        );
         if all.iter().all(|access| *access == KeyAccess::default()) { Vec::new() } else { all }
     }
 }
 
-fn key_access(name: &str, given: &Workload, choices: RandomStreams) -> KeyAccess {
+fn key_access(name: &str, given: &Workload, is_sql: bool, choices: RandomStreams) -> KeyAccess {
     let path = |field: &str| format!("workload.{name}.{field}");
     let mut access = given.mix.as_ref().map(|mix| mix.value.key_access()).unwrap_or_default();
     if let Some(given) = &given.distribution {
@@ -45,6 +49,11 @@ fn key_access(name: &str, given: &Workload, choices: RandomStreams) -> KeyAccess
     access.preload = given.preload.as_ref().map(|given| choices.make(&path("preload"), &given.value));
     access.tide =
         given.tide.as_ref().and_then(|given| NonZeroU32::new(choices.make(&path("tide"), &given.value)));
+    access.writes_per_key = NonZeroU32::new(match &given.writes_per_key {
+        Some(given) => choices.make(&path("writes-per-key"), &given.value),
+        None if is_sql && RETIRING_KINDS.contains(&given.kind.value.text) => SQL_WRITES_PER_KEY,
+        None => 0,
+    });
     access
 }
 

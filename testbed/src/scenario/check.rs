@@ -21,7 +21,7 @@ use crate::plan::{KINDS, Target};
 use crate::registry;
 use crate::spec::{CommandSpec, EngineSpec, PlacementSpec, SqlSpec};
 use crate::units::format_duration;
-use crate::workload::{lock, own_operations, transactions};
+use crate::workload::{RETIRING_KINDS, call_kinds, lock, own_operations, transactions};
 
 /// The bounds of a run, over all seeds.
 #[derive(Clone, Copy)]
@@ -237,6 +237,22 @@ fn check_key_access(workload: &Workload, serves: &[&str], problems: &mut Problem
             "leave it out",
         );
     }
+}
+
+fn check_retirement(workload: &Workload, problems: &mut ProblemList) {
+    let Some(given) = workload.writes_per_key.as_ref().filter(|given| given.value.max() > 0) else { return };
+    let kind = workload.kind.value.text;
+    let mix_inserts = workload.mix.as_ref().is_some_and(|mix| mix.value.key_access().inserts);
+    let help = if call_kinds().contains(&kind) {
+        "its transactions and logs take `maelstrom.writes-per-key`".to_owned()
+    } else if !RETIRING_KINDS.contains(&kind) {
+        format!("leave this out, or use one of {}", RETIRING_KINDS.join(", "))
+    } else if workload.inserts.as_ref().map_or(mix_inserts, |inserts| inserts.value) {
+        "each `put` inserts a new key already; leave this out".to_owned()
+    } else {
+        return;
+    };
+    problems.add_with_help::<()>(given.span.clone(), "this workload chooses its keys itself", help);
 }
 
 fn is_power_of_two(size: &WithSpan<RandomizableField<ByteSize>>, within: RangeInclusive<usize>) -> bool {
@@ -488,6 +504,7 @@ fn check_placement(file: &File, problems: &mut ProblemList) {
 
 fn check_workload(workload: &Workload, protocol: &str, serves: &[&str], problems: &mut ProblemList) {
     check_key_access(workload, serves, problems);
+    check_retirement(workload, problems);
     at_least(&workload.keys, 1, "a workload needs at least one key", problems);
     at_least(&workload.retry_after, Duration::from_millis(1), "a client waits at least 1ms", problems);
     at_least(&workload.timeout, Duration::from_nanos(1), "a timeout is more than 0", problems);

@@ -361,6 +361,8 @@ section! {
         "preload" preload: Option<WithSpan<RandomizableField<Duration>>>,
         /// Number of operations in which the data only grows. In as many more, all writes are deletes. With 0 it is off.
         "tide" tide: Option<WithSpan<RandomizableField<u32>>>,
+        /// Number of writes after which a key gives way to a new one. With 0 keys stay. The default is 8 in SQL, and else 0.
+        "writes-per-key" writes_per_key: Option<WithSpan<RandomizableField<u32>>>,
         /// Time until a client abandons an operation.
         "timeout" timeout: WithSpan<RandomizableField<Duration>> = "2s",
         /// Time until a client tries the next server. A range is drawn again for each attempt.
@@ -463,6 +465,10 @@ section! {
         "liveness" liveness: Option<WithSpan<Liveness>>,
         /// Situations that a sweep must reach. Each must occur in some of the seeds.
         "sometimes" sometimes: Vec<WithSpan<CoverageGoal>> = "[]",
+        /// Whether clients read their keys after restarts and after the load. On by default only for commands.
+        "read-back" read_back: Option<bool>,
+        /// Whether a run is inconclusive if clients try a node and it never answers.
+        "all-nodes-serve" all_nodes_serve: bool = "false",
         /// Whether the first history violation ends the run.
         "stop-at-first" stop_at_first: bool = "false",
         /// Whether to add the monitor `stability`.

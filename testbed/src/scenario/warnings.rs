@@ -1,7 +1,8 @@
-//! Times beyond the end of the run. They are valid, but the run then tests less than its author thinks.
+//! Keys that are valid, but with which a run tests less than its author thinks.
 
 use super::Scenario;
 use super::fault::FaultTiming;
+use crate::plan::KINDS;
 use crate::units::format_duration;
 
 impl Scenario {
@@ -34,6 +35,17 @@ impl Scenario {
             )),
             _ => None,
         });
-        windows.chain(faults).collect()
+        windows.chain(faults).chain(self.unheard_requests()).collect()
+    }
+
+    /// The operator's requests among the kinds that the swarm of a command names.
+    fn unheard_requests(&self) -> impl Iterator<Item = (String, &'static str)> {
+        let swarms = self.file.swarm.iter().filter(|_| self.commands().is_some());
+        let named =
+            swarms.flat_map(|swarm| swarm.value.kinds.iter().flatten().chain(&swarm.value.more_kinds));
+        let is_request = |name: &&str| KINDS.iter().any(|info| info.name == *name && info.kind.is_request());
+        let requests = named.map(|name| name.value.text).filter(is_request);
+        requests
+            .map(|name| (format!("a command cannot receive `{name}`"), "the swarm skips it: leave it out"))
     }
 }

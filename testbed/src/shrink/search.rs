@@ -37,7 +37,7 @@ impl FailingRun {
             faults: struck.max(
                 self.spec.schedule.len() - self.spec.faults().filter(|fault| fault.is_all_points()).count(),
             ),
-            operations: self.invoked.len(),
+            operations: self.report.operations.invoked as usize,
             clients: self.spec.world.clients,
             nodes: self.spec.world.nodes,
             time: self.report.simulated,

@@ -53,6 +53,8 @@ pub(super) fn text(settings: &Settings<'_>, program: &str, arguments: &[String])
         checks(settings),
         net,
         swarm(settings),
+        // Further reads would change Maelstrom's counts and availability.
+        Table("[check]", vec![("read-back", false.into())]),
         budget,
     ];
     let mut text = format!("name = \"{}\"\n", settings.workload.name());

@@ -26,6 +26,11 @@ impl Failure {
         Self::Unknown(reason.to_string())
     }
 
+    pub(crate) fn reason(&self) -> &str {
+        let (Self::NoEffect(reason) | Self::Unknown(reason)) = self;
+        reason
+    }
+
     /// The outcome that a history records for a request's result.
     pub(crate) fn outcome<R>(result: Result<R, Self>) -> Outcome<R> {
         match result {

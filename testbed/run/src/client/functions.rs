@@ -8,9 +8,7 @@ use program::Node;
 
 use super::{Client, Driver, Failure, Turn};
 use crate::history::records::TransactionActions;
-use crate::workload::transactions::{
-    TransactionBody, TransactionGenerator, TransactionOp, TransactionProgram,
-};
+use crate::workload::transactions::{self, TransactionBody, TransactionOp, TransactionProgram};
 
 struct FunctionClient<R> {
     node: Node,
@@ -28,13 +26,8 @@ pub(crate) async fn run_transactions<F: Future<Output = Result<Vec<Action>, Fail
     driver: Driver,
     request: Rc<impl Fn(Node, Vec<Action>) -> F>,
 ) {
-    let Driver { machine, me, spec, .. } = &driver;
-    let store = spec
-        .transactions
-        .as_ref()
-        .expect("a run with transaction clients must have a `[transactions]` section");
-    let mut workload = TransactionGenerator::new(spec.seed, *me, spec.plan_of(*me), store);
-    driver.run(&mut workload, &mut FunctionClient { node: machine.clone(), request }).await;
+    let workload = transactions::workload(&driver.spec, driver.me, &driver.records);
+    driver.run(workload, &mut FunctionClient { node: driver.machine.clone(), request }).await;
 }
 
 impl<R: Fn(Node, Op) -> F, F: Future<Output = Result<Ret, Failure>>> Client<Op> for FunctionClient<R> {

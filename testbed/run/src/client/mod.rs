@@ -1,18 +1,19 @@
 //! One driver runs every client that follows a scenario's workload, as Jepsen's interpreter does.
 //!
 //! ```text
-//! Workload ── operation ─▶ Driver ── operation ─▶ Client ─▶ the system under test
-//!     ▲                     │  ▲                    │
-//!     └────── outcome ──────┤  └─ answer or failure ┘
-//!                           ▼
-//!                        Records
+//! Workload ⇄ Agenda ⇄ Driver ⇄ Client ⇄ the system under test
+//!                       ↓
+//!                    Records
 //! ```
 //!
+//! The [`Agenda`] adds the reads that look for lost writes.
 //! A [`Client`] only carries operations. Those here need no real process. Those of commands are in `protocol/`.
 
+mod agenda;
 mod clock;
 mod driver;
 mod failure;
+mod final_reads;
 pub(crate) mod functions;
 mod recording;
 #[cfg(feature = "sql-clients")]
@@ -22,9 +23,11 @@ mod tests;
 
 use std::time::Duration;
 
-use contract::Time;
+use contract::{NodeId, Time};
 use program::time::Elapsed;
 
+pub(crate) use self::agenda::FINAL;
+pub use self::agenda::{Agenda, Request};
 pub(crate) use self::driver::{Driver, needs_overtime};
 pub use self::failure::Failure;
 use crate::workload::Operation;
@@ -36,6 +39,19 @@ pub(crate) trait Client<O: Operation> {
     /// Whether the system is ready for the load.
     fn is_ready(&self) -> bool {
         true
+    }
+
+    /// Whether it can [turn to](Self::turn_to) any node.
+    fn can_turn(&self) -> bool {
+        false
+    }
+
+    /// Sends its next operation to this node.
+    fn turn_to(&mut self, _node: NodeId) {}
+
+    /// The node that its latest operation went to.
+    fn latest_node(&self) -> Option<NodeId> {
+        None
     }
 
     /// Carries out an operation. The driver drops the future at the timeout.

@@ -113,8 +113,8 @@ fn drive(
     let driver =
         Driver { machine: machine.node(), me: ME, spec: Rc::new(spec), records: Rc::clone(&records) };
     let learnt = Rc::default();
-    let mut workload = Reads { final_steps, learnt: Rc::clone(&learnt) };
-    machine.run(async move { driver.run(&mut workload, &mut client).await });
+    let workload = Reads { final_steps, learnt: Rc::clone(&learnt) };
+    machine.run(async move { driver.run(Box::new(workload), &mut client).await });
     while world.next(millis(60_000)).is_some() {}
     let records = records.replace(Records::new(Time::ZERO));
     assert_eq!(learnt.get(), records.invoked.len(), "the workload should learn each outcome");
@@ -143,7 +143,9 @@ fn shrunk_run_keeps_the_times_of_its_arrivals() {
 #[test]
 fn final_reads_follow_the_healing_even_without_any_load() {
     let spec = RunSpec { only: Some(Vec::new()), ..spec() };
-    assert!(needs_overtime(&spec, &Records::new(Time::ZERO), spec.until));
+    let mut unfinished = Records::new(Time::ZERO);
+    unfinished.started_clients = 1;
+    assert!(needs_overtime(&spec, &unfinished, spec.until));
     let steps = vec![FinalStep::Perform(read()), FinalStep::Pause(TIMEOUT), FinalStep::Perform(read())];
     let (records, spans) = drive(spec.clone(), steps, SlowClient::default());
     assert_eq!(spans, [[millis(11_000); 2], [millis(11_100); 2]]);

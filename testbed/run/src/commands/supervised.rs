@@ -83,7 +83,8 @@ fn supervise(
         nodes: spec.world.nodes,
         protocol: client.map(|client| client.speaks),
     };
-    harness.review = Some(Box::new(move |ending, records, now| evidence.review(ending, records, now)));
+    harness.review =
+        Some(Box::new(move |ending, records, _fired, now| evidence.review(ending, records, now)));
     let supervisor = Rc::new(ServiceSupervisor {
         deployment: Rc::clone(&deployment),
         console: protocol.clone().and_then(Protocol::console),
@@ -153,6 +154,10 @@ impl Supervisor for ServiceSupervisor {
     fn stopped_on_working_disk(&self, node: NodeId) -> bool {
         let state = self.deployment.node(node);
         state.exit.is_some() && !state.has_seen_disk_error
+    }
+
+    fn awaits_set_up(&self, node: NodeId) -> bool {
+        self.deployment.awaits_set_up(node)
     }
 
     fn before_down(&self, node: NodeId) {

@@ -1,6 +1,7 @@
 //! The observers that a caller attaches to a run, and the result that it gets back.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::rc::Rc;
 
@@ -12,7 +13,7 @@ use timeline::Recorder;
 use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
-use crate::report::{Ending, GuestReport, Report};
+use crate::report::{Ending, GuestReport, NodeAnswers, Report, RunWarning};
 use crate::watch::coverage::Coverage;
 
 /// Takes the lines of a trace.
@@ -76,6 +77,10 @@ pub struct RunResult {
     pub disks: Vec<Vec<DiskEntry>>,
     /// The further facts of a run of commands.
     pub guests: Option<GuestReport>,
+    /// The outcomes by node and operation. The built-in cluster's own clients leave it empty.
+    pub answers: Vec<NodeAnswers>,
+    /// The ways in which a run without a violation has tested less than its scenario suggests.
+    pub warnings: BTreeSet<RunWarning>,
     /// When the history broke its model, if that was found only after the run. Later events are no cause.
     pub violated_at: Option<Time>,
 }

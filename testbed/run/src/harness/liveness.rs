@@ -51,7 +51,7 @@ pub(crate) fn is_settled(spec: &RunSpec, records: &Records, system: &impl System
 
 /// The time from which a run may end if it [has recovered](has_recovered), or [`Time::FAR`].
 pub(crate) fn earliest_end(spec: &RunSpec) -> Time {
-    // Maelstrom's final reads, SQL's last checks, and a scheduler's repairs and balancing need the whole tail.
+    // Final reads, SQL's last checks, and a scheduler's repairs and balancing need the whole tail.
     let balances = spec
         .transactions
         .as_ref()

@@ -5,20 +5,23 @@ mod expectations;
 mod liveness;
 pub(crate) mod recording;
 pub(crate) mod system;
+mod vacuity;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::hash::Hash;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Address, GroupId, LogShape, NodeId, Replica, Time, WireSize};
+use contract::{Address, ClientId, GroupId, LogShape, NodeId, Replica, Time, WireSize};
 use sim::{Event, World, WorldConfig};
 use timeline::Recorder;
 
 use self::context::{RunContext, RunResult};
 use self::expectations::MetricSnapshots;
 use self::system::SystemUnderTest;
+use crate::client::{FINAL, needs_overtime};
 use crate::history::judge::HistoryCheck;
 use crate::history::progress::OperationProgress;
 use crate::history::records::{Records, SharedRecords};
@@ -29,7 +32,7 @@ use crate::observe;
 use crate::report::limit::{self, Ask, Exceeded, Unfinished};
 use crate::report::measurements::Measurements;
 use crate::report::panics;
-use crate::report::{Ending, Latency, Report, Violation};
+use crate::report::{Ending, Fired, Latency, Report, Violation};
 use crate::spec::RunSpec;
 use crate::watch::coverage::Coverage;
 use crate::watch::{Alert, Surroundings, Watch};
@@ -72,7 +75,7 @@ pub struct Harness<M> {
 }
 
 /// Completes the ending of a run that stopped at this time, with the facts that only one kind of system has.
-type Review = Box<dyn FnOnce(Ending, &Records, Time) -> Ending>;
+type Review = Box<dyn FnOnce(Ending, &Records, &[Fired], Time) -> Ending>;
 
 /// The reason why a run ended before its time.
 enum EarlyStopReason {
@@ -276,10 +279,18 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                     continue;
                 }
                 let repairs = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until);
-                until = repairs.or_else(|| system.needs_overtime(until).then(|| until + OVERTIME_STEP))?;
+                let goes_on = needs_overtime(spec, &records.borrow(), until) || system.needs_overtime(until);
+                until = repairs.or_else(|| goes_on.then(|| until + OVERTIME_STEP))?;
                 if repairs.is_none() && loaded.is_none() {
                     *loaded =
                         Some(Sample { at: spec.until, ..sample(spec, world, &records.borrow(), system) });
+                    // The answers and the time of the read-back must not help a cluster that recovers too late.
+                    if spec.has_overtime_for_read_back()
+                        && system.owes_progress()
+                        && let Some(violation) = liveness::violation(spec, world, &records.borrow(), system)
+                    {
+                        return Some(violation.into());
+                    }
                 }
                 continue;
             };
@@ -299,6 +310,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                         let fault_counts = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
                         let before = fault_counts(nemesis);
                         nemesis.on_wake(wake, system);
+                        if spec.read_back.after_restarts {
+                            observe_restarts(spec, world, &mut records.borrow_mut());
+                        }
                         // An alarm makes the nemesis check its fault triggers, and usually no fault fires. After an
                         // alarm, notify the system only if a fault fired or a node crashed.
                         if wake != Wake::Alarm || fault_counts(nemesis) != before {
@@ -373,20 +387,29 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             .collect();
         // Drop the simulated nodes and disks first, because the history check can use a lot of memory.
         drop((system, nemesis, world));
+        let is_whole = ending.is_none();
         let checked = judge.finish(ending, records, &order, exceeded);
         let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
         // Only the check of the history knows this count.
         for sample in loaded.iter_mut().chain([&mut last]) {
             sample.transactions.write_skews = records.counts.write_skews;
         }
-        let mut ending = match (checked, expectations.unmet(&spec, &records.timings, &last)) {
+        let judged = loaded.filter(|_| spec.has_overtime_for_read_back()).unwrap_or(last);
+        let mut ending = match (checked, expectations.unmet(&spec, &records.timings, &judged)) {
             (Ending::Passed, Some(finding)) => Ending::Violation(finding.into()),
             (Ending::Passed, None) => last_verdict.unwrap_or(Ending::Passed),
             (ending, _) => ending,
         };
         if let Some(review) = review {
-            ending = review(ending, records, simulated);
+            ending = review(ending, records, &fired, simulated);
         }
+        if ending == Ending::Passed
+            && let Some(doubt) = vacuity::doubt(&spec, records, &extent.damaged)
+        {
+            ending = Ending::Undecided(doubt);
+        }
+        let may_warn = is_whole && ending.violation().is_none();
+        let warnings = if may_warn { vacuity::warnings(&spec, records, &fired) } else { BTreeSet::new() };
         if let Ending::Violation(violation) = &mut ending {
             violation.evidence.extend(lost_writes);
             recorder.with(|timeline| timeline.blame(violation.blame()));
@@ -412,7 +435,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             extent,
         };
         let transactions = std::mem::take(&mut records.transactions);
-        let (history, invoked) = (std::mem::take(&mut records.history), std::mem::take(&mut records.invoked));
+        let history = std::mem::take(&mut records.history);
+        let invoked = invoked_arrivals(&spec, std::mem::take(&mut records.invoked));
         let violated_at = records.violated_at;
         let log = std::mem::take(&mut records.timings);
         let until = loaded.unwrap_or(last);
@@ -428,6 +452,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             invoked,
             disks,
             guests: None,
+            answers: records.answers.rows(),
+            warnings,
             violated_at,
         })
     }
@@ -438,6 +464,21 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
 fn end_of_repairs(spec: &RunSpec, nemesis: &Nemesis, records: &Records) -> Option<Time> {
     let check = spec.placement.and(spec.checks.liveness)?;
     (records.answered_in_quiet >= check.operations).then(|| nemesis.last_stop + check.after_heal)
+}
+
+fn observe_restarts<M: Clone + Hash + WireSize>(spec: &RunSpec, world: &World<M>, records: &mut Records) {
+    let stats = world.stats();
+    let down = (1..=spec.world.nodes).map(NodeId).filter(|node| !world.is_up(*node));
+    records.restarts.observe(world.now(), stats.crashes + stats.kills, down.collect());
+}
+
+/// The arrivals of the operations, each once. A read-back shares the arrival of its write, or has none.
+fn invoked_arrivals(spec: &RunSpec, mut invoked: Vec<(ClientId, u64)>) -> Vec<(ClientId, u64)> {
+    if spec.read_back.after_restarts || spec.read_back.at_end {
+        let mut seen = BTreeSet::new();
+        invoked.retain(|&(client, number)| number != FINAL && seen.insert((client, number)));
+    }
+    invoked
 }
 
 /// Takes the current measurements.

@@ -2,8 +2,11 @@
 
 mod calls;
 pub(crate) mod judge;
+pub(crate) mod live_keys;
 pub(crate) mod lock_holders;
 pub(crate) mod models;
 pub(crate) mod order;
 pub(crate) mod progress;
 pub mod records;
+pub(crate) mod restarts;
+pub(crate) mod written;

@@ -15,12 +15,15 @@ use send_wrapper::SendWrapper;
 use timeline::Recorder;
 
 use super::calls::CallHistory;
+use super::live_keys::LiveKeys;
+use super::restarts::Restarts;
+use super::written::Written;
 use crate::history::lock_holders::LockHolders;
 use crate::history::progress::OperationProgress;
 use crate::measure::TimingLog;
 use crate::measure::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
 use crate::observe;
-use crate::report::{Finding, Latency, Violation};
+use crate::report::{AnswerTally, Finding, Latency, Violation};
 
 /// A longer wait without any answer counts as an outage.
 const UNAVAILABLE: Duration = Duration::from_millis(100);
@@ -80,9 +83,15 @@ pub struct Records {
     /// The first violation that a client observed.
     pub(crate) violation: Option<Violation>,
     /// Why the latest operation on a command has no answer.
-    #[cfg_attr(not(supervises), expect(dead_code, reason = "only commands have such clients"))]
     pub(crate) last_failure: Option<String>,
-    /// The clients that have made their final reads.
+    pub(crate) answers: AnswerTally,
+    pub(crate) written: Written,
+    pub(crate) restarts: Restarts,
+    /// By the position of the first workload of each kind.
+    pub(crate) live_keys: BTreeMap<usize, LiveKeys>,
+    /// The clients that follow a workload.
+    pub(crate) started_clients: u16,
+    /// Those that have made their final reads.
     pub(crate) finished_clients: u16,
     /// The return of the operation that failed the check of the whole history.
     pub(crate) violated_at: Option<Time>,
@@ -178,10 +187,20 @@ impl Records {
             audit_client: None,
             violation: None,
             last_failure: None,
+            answers: AnswerTally::default(),
+            written: Written::default(),
+            restarts: Restarts::default(),
+            live_keys: BTreeMap::new(),
+            started_clients: 0,
             finished_clients: 0,
             violated_at: None,
             recorder: recorder.with(|_| AssertUnwindSafe(SendWrapper::new(recorder.clone()))),
         }
+    }
+
+    /// Whether a write of a workload has certainly changed data.
+    pub(crate) fn has_acknowledged_write(&self) -> bool {
+        self.written.answered > self.swaps.refused
     }
 
     /// The recorder of the run's timeline.

@@ -28,6 +28,7 @@ mod fault_limit;
 mod requests;
 mod strike;
 mod target;
+mod timed;
 mod traps;
 
 use std::cell::RefCell;
@@ -48,15 +49,14 @@ use timeline::Recorder;
 use crate::observe;
 use crate::report::{Extent, Fired};
 use crate::spec::plan::{
-    Action, AwaitedCall, Branch, Cast, Cause, Core, Draw, Event, Kind, Length, Limits, PlannedFault,
-    Predicate, Roles, Scope, Target, Targets, Trigger,
+    Action, Branch, Cast, Cause, Core, Draw, Event, Kind, Length, Limits, PlannedFault, Predicate, Roles,
+    Scope, Target, Targets, Trigger,
 };
 use crate::spec::{RunSpec, ScheduleEntry};
 use clients::{ClientResolver, LockHolderQuery};
 use fault_limit::{FaultLimiter, FaultRefusalReason};
 pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
 pub(crate) use traps::CallTraps;
-use traps::Trap;
 
 /// How long an operator takes to reboot a node that stopped by itself.
 const REBOOT_AFTER: std::ops::RangeInclusive<u64> = 100..=1_500;
@@ -201,15 +201,7 @@ impl Nemesis {
 
     fn wake(&mut self, wake: Wake, system: &mut dyn FaultTarget) {
         match wake {
-            Wake::Fault(id) => {
-                let entry = self.schedule.iter().find(|entry| entry.id() == id);
-                match entry.expect("a fault timer fired for an id that is not in the fault schedule").clone()
-                {
-                    ScheduleEntry::Fault(fault) => self.fire(&fault, None, self.draws(&fault, 0), system),
-                    ScheduleEntry::BeforeCall { call, fault } => self.wait_or_fire(&fault, call, system),
-                    ScheduleEntry::Branch { branch, .. } => self.branch(branch, system),
-                }
-            }
+            Wake::Fault(id) => self.on_due(id, system),
             Wake::End(number) => {
                 for ActiveFault { fault, injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
                     self.heal(&fault, injected, system);
@@ -222,21 +214,6 @@ impl Nemesis {
             }
             Wake::Quiet => self.end(system),
             Wake::Measure => unreachable!("Wake::Measure is handled by the harness, not the nemesis"),
-        }
-    }
-
-    /// Such a fault wakes the nemesis twice: at its time, and when the call springs its trap.
-    fn wait_or_fire(&mut self, fault: &PlannedFault, call: AwaitedCall, system: &mut dyn FaultTarget) {
-        let (mut draws, sprung) = (self.draws(fault, 0), self.traps.borrow_mut().take_sprung(fault.id));
-        let action = self.resolve(&fault.action, None, &mut draws, system);
-        match sprung {
-            Some(_) if self.quiet => {}
-            Some(because) => self.execute(fault, action, (because, None), system),
-            None => {
-                let nodes = action.aim.targets().iter().filter_map(|target| target.node()).collect();
-                let trap = Trap { fault: fault.id, kind: action.kind, call, nodes, key: draws.random() };
-                self.traps.borrow_mut().set(trap);
-            }
         }
     }
 
@@ -331,7 +308,7 @@ impl Nemesis {
             // Do not trigger faults for a node that is down. The exception is a condition on `NodeStopped`, because
             // the node is always down by the time that event is handled.
             let is_gone = !system.is_up(node) && !cause.condition.mentions(Event::NodeStopped);
-            if self.quiet || is_gone {
+            if self.quiet || is_gone || system.is_being_set_up() {
                 continue;
             }
             for index in 0..self.schedule.len() {

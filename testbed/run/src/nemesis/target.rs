@@ -103,6 +103,10 @@ pub trait FaultTarget {
     fn has_replaced(&self, _nodes: &[NodeId]) -> bool {
         false
     }
+    /// Whether faults must wait, because a node is being set up.
+    fn is_being_set_up(&self) -> bool {
+        false
+    }
     /// Why a node stopped by itself, if it did.
     fn stop(&self, node: NodeId) -> Option<Stop>;
     /// Injects a fault, and describes its side effects.

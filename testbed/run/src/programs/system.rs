@@ -16,10 +16,8 @@ use super::points::FaultPoints;
 use super::reports::ReportInbox;
 use super::versions::ServerVersions;
 use super::{ClientProgram, Testbed};
-use crate::client::needs_overtime;
 use crate::harness::Harness;
 use crate::harness::system::{SystemUnderTest, inject, node_taken_down};
-use crate::history::records::SharedRecords;
 use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Stop, Wake};
 use crate::report::panics::Caught;
@@ -37,6 +35,8 @@ pub(crate) trait Supervisor {
     fn ending(&self) -> Option<Ending>;
     /// Whether a node has stopped although its disk gave no error since its start. A reboot would not help it then.
     fn stopped_on_working_disk(&self, node: NodeId) -> bool;
+    /// Whether the commands that set up a node have yet to finish.
+    fn awaits_set_up(&self, node: NodeId) -> bool;
     /// A fault is about to take a node down.
     fn before_down(&self, node: NodeId);
     /// The fault has struck.
@@ -51,7 +51,6 @@ pub(super) struct ProgramCluster {
     failure_model: FailureModel,
     world: World<Packet>,
     shared: Rc<Shared>,
-    records: SharedRecords,
     versions: ServerVersions,
     program_of_clients: Option<ClientProgram>,
     machines: Rc<LiveMachines>,
@@ -109,7 +108,6 @@ impl ProgramCluster {
             program_of_clients,
             machines,
             client_count: harness.clients,
-            records: Rc::clone(&harness.records),
             stopped: Rc::default(),
             world,
             spec,
@@ -178,10 +176,6 @@ impl SystemUnderTest for ProgramCluster {
 
     fn last_verdict(&self) -> Option<Verdict> {
         self.reports.last_verdict()
-    }
-
-    fn needs_overtime(&self, now: Time) -> bool {
-        needs_overtime(&self.spec, &self.records.borrow(), now)
     }
 
     fn has_slow_events(&self) -> bool {
@@ -268,6 +262,13 @@ impl FaultTarget for ProgramCluster {
 
     fn is_loading_log(&self, node: NodeId, _damage: crate::spec::plan::Kind) -> bool {
         self.is_up(node) && self.reports.is_recovering(node)
+    }
+
+    fn is_being_set_up(&self) -> bool {
+        let Some(supervisor) = self.supervisor.as_ref().filter(|_| self.spec.spares_set_up) else {
+            return false;
+        };
+        self.node_ids().any(|node| self.is_up(node) && supervisor.awaits_set_up(node))
     }
 
     fn stop(&self, node: NodeId) -> Option<Stop> {

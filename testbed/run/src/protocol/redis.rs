@@ -13,7 +13,7 @@ use crate::services::deployment::Deployment;
 use crate::spec::{ClientSpec, RunSpec};
 
 /// The errors with which Redis refuses a command before it runs (`processCommand` in its `server.c`).
-const REFUSALS: [&str; 11] = [
+const REFUSALS: [&str; 12] = [
     "LOADING",
     "READONLY",
     "MASTERDOWN",
@@ -21,7 +21,8 @@ const REFUSALS: [&str; 11] = [
     "MISCONF",
     "OOM",
     "BUSY",
-    "MOVED",
+    "ASK",
+    "TRYAGAIN",
     "CLUSTERDOWN",
     "NOAUTH",
     "DENIED",
@@ -87,6 +88,11 @@ async fn reply(connection: &mut Connection) -> Result<Reply, OperationError> {
     let text = || excerpt(line.as_bytes());
     match line.split_at_checked(1).unwrap_or_default() {
         ("+" | ":", _) => Ok(Reply::Simple),
+        // `MOVED SLOT HOST:PORT` (Redis's "Cluster specification"). All nodes have the client's one port.
+        ("-", error) if let ["MOVED", _, address] = Vec::from_iter(error.split(' '))[..] => {
+            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+            Err(OperationError::Moved { host: excerpt(host.as_bytes()) })
+        }
         ("-", error) if REFUSALS.contains(&error.split(' ').next().unwrap_or_default()) => {
             Err(Failure::no_effect(text()).into())
         }

@@ -2,14 +2,22 @@
 
 use contract::NodeId;
 use contract::kv::{Op, Ret};
+use program::ip_of;
 
 use crate::client::{Client, Driver, Failure, Turn};
 use crate::report::Ending;
 use crate::services::deployment::Deployment;
 
+/// Nodes that disagree could send a client back and forth for ever.
+const REDIRECTS_MAX: usize = 5;
+
 /// Why an operation has no result.
 pub(super) enum OperationError {
     Failure(Failure),
+    /// The operation had no effect, and belongs to the node with this address or name.
+    Moved {
+        host: String,
+    },
     /// The answer fits no result. The scenario or its client is wrong.
     BadAnswer(String),
 }
@@ -40,34 +48,77 @@ struct SessionClient<'a, T: Transport> {
     driver: &'a Driver,
     /// An operation takes it out. So a timeout drops it, and a late answer can never reach the next operation.
     session: Option<(NodeId, T::Session)>,
+    latest_node: Option<NodeId>,
     next_node: NodeId,
     transport: T,
 }
 
 pub(super) async fn run_client(deployment: &Deployment, driver: &Driver, transport: impl Transport) {
     let next_node = NodeId((driver.me.0 - 1) % driver.spec.world.nodes + 1);
-    driver.run_key_value(SessionClient { deployment, driver, session: None, next_node, transport }).await;
+    driver
+        .run_key_value(SessionClient {
+            deployment,
+            driver,
+            session: None,
+            latest_node: None,
+            next_node,
+            transport,
+        })
+        .await;
 }
 
 impl<T: Transport> Client<Op> for SessionClient<'_, T> {
+    fn can_turn(&self) -> bool {
+        true
+    }
+
+    fn turn_to(&mut self, node: NodeId) {
+        if !self.session.as_ref().is_some_and(|(own, session)| *own == node && T::is_open(session)) {
+            self.session = None;
+            self.next_node = node;
+        }
+    }
+
+    fn latest_node(&self) -> Option<NodeId> {
+        self.latest_node
+    }
+
     async fn perform(&mut self, op: &Op, _: Turn) -> Result<Ret, Failure> {
         self.deployment.writes.borrow_mut().invoke(self.deployment.now(), op);
-        let failure = match self.attempt(op).await {
+        let failure = match self.follow(op).await {
             Ok(ret) => return Ok(ret),
             Err(OperationError::Failure(failure)) => failure,
+            Err(OperationError::Moved { host }) => Failure::NoEffect(format!("the key has moved to {host}")),
             Err(OperationError::BadAnswer(why)) => {
                 let me = self.driver.me;
                 self.deployment.end(Ending::BadInput(format!("{me} cannot use the answer to {op}: {why}")));
                 Failure::Unknown(why)
             }
         };
-        let (Failure::NoEffect(why) | Failure::Unknown(why)) = &failure;
-        self.driver.records.borrow_mut().last_failure = Some(why.clone());
+        let why = failure.reason();
+        self.driver.records.borrow_mut().last_failure = Some(why.to_owned());
         Err(if op.is_read() { Failure::no_effect(why) } else { failure })
     }
 }
 
 impl<T: Transport> SessionClient<'_, T> {
+    /// Attempts an operation, and follows the nodes' redirects.
+    async fn follow(&mut self, op: &Op) -> OperationResult {
+        let mut result = self.attempt(op).await;
+        for _ in 0..REDIRECTS_MAX {
+            let Err(OperationError::Moved { host }) = &result else { break };
+            let Some(node) = self.node_at(host) else { break };
+            self.turn_to(node);
+            result = self.attempt(op).await;
+        }
+        result
+    }
+
+    fn node_at(&self, host: &str) -> Option<NodeId> {
+        let mut nodes = (1..=self.driver.spec.world.nodes).map(NodeId);
+        nodes.find(|node| host == node.to_string() || host.parse() == Ok(ip_of((*node).into())))
+    }
+
     async fn attempt(&mut self, op: &Op) -> OperationResult {
         let (node, mut session) = self.take_session().await?;
         let result = self.transport.perform(&mut session, node, op).await;
@@ -86,6 +137,7 @@ impl<T: Transport> SessionClient<'_, T> {
             return Ok(open);
         }
         let node = self.next_node;
+        self.latest_node = Some(node);
         self.next_node = NodeId(node.0 % self.driver.spec.world.nodes + 1);
         Ok((node, self.transport.open(node).await?))
     }

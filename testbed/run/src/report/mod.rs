@@ -1,5 +1,6 @@
 //! The result of a run: verdict, measurements and evidence.
 
+mod answers;
 pub mod cost;
 mod ending;
 pub mod limit;
@@ -7,6 +8,7 @@ pub(crate) mod measurements;
 pub mod panics;
 mod subjects;
 pub mod usual;
+mod warning;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -20,9 +22,12 @@ use serde::{Deserialize, Serialize};
 use sim::{Digest, WorldStats};
 pub use timeline::FindingKind;
 
+pub(crate) use self::answers::AnswerTally;
+pub use self::answers::NodeAnswers;
 pub use self::ending::{Ending, Violation};
 use self::limit::Unfinished;
 pub use self::subjects::{DataLoss, LossCause, Subjects};
+pub use self::warning::RunWarning;
 use crate::measure::counts::Seen;
 pub use crate::measure::counts::{Availability, Operations, Storage, TransactionCounts};
 use crate::spec::plan::{Action, Cause, Limits};
@@ -223,6 +228,8 @@ pub struct Report {
 pub struct GuestReport {
     /// The system calls that failed with `ENOSYS`.
     pub unsupported_calls: BTreeSet<String>,
+    /// The other parts of Linux that guests asked for and Seedbed lacks, such as `ioctl`s and files of `/proc`.
+    pub gaps: BTreeSet<String>,
     /// The files of the host that guests read, and the folders that they listed.
     pub host_paths: BTreeSet<PathBuf>,
     /// The limit of the guests that ended the run.

@@ -13,6 +13,7 @@ use program::Packet;
 use sim::{DiskEntry, World};
 
 use super::expansion::Expander;
+use super::model::Stage;
 use super::output::OutputLog;
 use super::writes::WriteLedger;
 use crate::nemesis::{CallTraps, Wake};
@@ -53,6 +54,12 @@ impl Deployment {
 
     pub(crate) fn node(&self, node: NodeId) -> RefMut<'_, NodeState> {
         RefMut::map(self.nodes.borrow_mut(), |nodes| nodes.entry(node).or_default())
+    }
+
+    /// Whether a node has commands for its set-up, and they have yet to finish.
+    pub(crate) fn awaits_set_up(&self, node: NodeId) -> bool {
+        let processes = &self.expander.service(node).processes;
+        !self.node(node).is_set_up && processes.iter().any(|process| process.stage == Stage::SetUp)
     }
 
     /// Makes the harness look at the run. It does that only after an event, and a system call is none.

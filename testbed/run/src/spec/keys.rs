@@ -21,6 +21,9 @@ pub struct KeyAccess {
     /// For this many operations of all clients the data only grows, then for as many it only shrinks, and so on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tide: Option<NonZeroU32>,
+    /// After this many writes, a key gives way to a new one. This also applies to transactions.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub writes_per_key: Option<NonZeroU32>,
 }
 
 /// The distributions of YCSB (Cooper and others, SoCC 2010).

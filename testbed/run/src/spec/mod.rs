@@ -16,6 +16,7 @@ mod recovery;
 pub mod saved;
 mod schedule;
 mod sql;
+mod vacuity;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -39,6 +40,7 @@ pub use self::protocols::ClientProtocol;
 pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
 pub use self::sql::SqlSpec;
+pub use self::vacuity::{ReadBackSpec, VacuitySpec};
 use crate::measure::Expectation;
 
 /// The usual warm-up is a quarter of the run, but at most this long.
@@ -95,6 +97,9 @@ pub struct RunSpec {
     /// Whether that limit withholds `bit-rot` from a protocol's server until it has read its disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_recovery: bool,
+    /// Whether faults wait while a command's node is being set up.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spares_set_up: bool,
     /// The nodes of each zone. An unlisted node forms its own zone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<Vec<NodeId>>,
@@ -104,12 +109,18 @@ pub struct RunSpec {
     /// The checks.
     pub checks: Checks,
     /// Further demands on the quiet tail.
-    #[serde(default, skip_serializing_if = "RecoverySpec::is_off")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub recovery: RecoverySpec,
+    /// When clients read their writes back.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub read_back: ReadBackSpec,
+    /// The things that must have happened for a pass.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub vacuity: VacuitySpec,
     /// The expectations about the run's measures.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub expectations: Vec<Expectation>,
-    /// The end of the run. With Maelstrom's protocol it is the end of the load, and the final reads follow.
+    /// The end of the run. With [overtime](RunSpec::has_overtime) it is the end of the load, and the final reads follow.
     pub until: Time,
     /// The time after the preload that [measurements](crate::Measurements) leave out. It changes no event. By default a
     /// quarter of the remaining run, but at most a second.
@@ -139,7 +150,7 @@ pub struct SystemSpec {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub commands: Option<Box<CommandSpec>>,
     /// The service that a protocol replicates, unless the run has transactions.
-    #[serde(default, skip_serializing_if = "ServiceKind::is_default")]
+    #[serde(default, skip_serializing_if = "is_default")]
     pub service: ServiceKind,
 }
 
@@ -155,10 +166,8 @@ pub enum ServiceKind {
     Multi,
 }
 
-impl ServiceKind {
-    fn is_default(&self) -> bool {
-        *self == Self::default()
-    }
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl SystemSpec {
@@ -223,7 +232,10 @@ impl RunSpec {
             founders: None,
             checks,
             spares_recovery: false,
+            spares_set_up: false,
             recovery: RecoverySpec::default(),
+            read_back: ReadBackSpec::default(),
+            vacuity: VacuitySpec::default(),
             expectations: Vec::new(),
             until,
             warm_up: None,

@@ -19,9 +19,3 @@ pub struct RecoverySpec {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_after: Option<Duration>,
 }
-
-impl RecoverySpec {
-    pub(super) fn is_off(&self) -> bool {
-        *self == Self::default()
-    }
-}

@@ -11,7 +11,7 @@ use crate::history::records::SharedRecords;
 use crate::spec::RunSpec;
 
 /// Generates one client's key-value operations.
-#[deprecated(note = "use `KeyValueWorkload`")]
+#[deprecated(note = "use `Agenda`")]
 #[non_exhaustive]
 pub enum OperationGenerator {
     /// The workload `kv`.

@@ -99,10 +99,11 @@ impl KeyChooser {
         new
     }
 
-    /// The bounds of a scan, from a chosen key and a uniform draw below the number of keys.
-    pub(super) fn scanned(&self, chosen: u32, uniform: u32) -> (u32, u32) {
+    /// The bounds of a scan, from a chosen key and a uniform draw below the number of keys. `other` is the key of
+    /// that draw.
+    pub(super) fn scanned(&self, chosen: u32, uniform: u32, other: u32) -> (u32, u32) {
         let Some(most) = self.access.scan_length else {
-            return (chosen.min(uniform), chosen.max(uniform) + 1);
+            return (chosen.min(other), chosen.max(other) + 1);
         };
         let further = u64::from(uniform) * u64::from(most) / u64::from(self.keys);
         (chosen, chosen.saturating_add(1 + further as u32))

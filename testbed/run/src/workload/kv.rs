@@ -10,8 +10,10 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::keys::KeyChooser;
+use super::retirement::Retirement;
 use super::{Arrival, Workload};
 use crate::history::records::SharedRecords;
+use crate::history::written::WrittenKey;
 use crate::spec::RunSpec;
 use crate::spec::plan::{KvMix, WorkloadPlan};
 
@@ -50,14 +52,18 @@ impl KvClient {
     /// Returns the operation of an arrival, numbered from 0. Calls must be in ascending order. Skipped arrivals still
     /// consume their draws.
     pub fn op(&mut self, arrival: u64) -> Op {
-        assert!(arrival >= self.made, "operations must be generated in ascending order of arrival number");
-        while self.made < arrival {
-            self.draw();
-        }
-        self.draw()
+        self.live_op(arrival, None)
     }
 
-    fn draw(&mut self) -> Op {
+    fn live_op(&mut self, arrival: u64, retirement: Option<&Retirement>) -> Op {
+        assert!(arrival >= self.made, "operations must be generated in ascending order of arrival number");
+        while self.made < arrival {
+            self.draw(None);
+        }
+        self.draw(retirement)
+    }
+
+    fn draw(&mut self, retirement: Option<&Retirement>) -> Op {
         if self.made < self.chooser.preloads {
             let key = self.chooser.name(self.chooser.preloaded(self.made));
             self.made += 1;
@@ -87,9 +93,11 @@ impl KvClient {
             ("put" | "append" | "cas" | "decide", Some(false)) => "delete",
             (name, _) => name,
         };
+        let live = |slot| retirement.map_or(slot, |it| it.key(slot, !matches!(name, "get" | "scan")));
+        let first = live(first);
         let (first, end) = match name {
             "put" => (self.chooser.written(first), 0),
-            "scan" => self.chooser.scanned(first, second),
+            "scan" => self.chooser.scanned(first, second, live(second)),
             _ => (first, 0),
         };
         let key = self.chooser.name(first);
@@ -135,19 +143,54 @@ impl KvClient {
     }
 }
 
-pub(super) fn workload(spec: &RunSpec, me: ClientId, _: &SharedRecords) -> Box<dyn Workload<Op>> {
-    Box::new(KvClient::of(spec, me))
+struct KvWorkload {
+    client: KvClient,
+    retirement: Option<Retirement>,
+    /// Whether any mix of the run has the operation. One workload may write what another reads.
+    has_get: bool,
+    has_scan: bool,
 }
 
-impl Workload<Op> for KvClient {
+pub(super) fn workload(spec: &RunSpec, me: ClientId, records: &SharedRecords) -> Box<dyn Workload<Op>> {
+    Box::new(KvWorkload {
+        client: KvClient::of(spec, me),
+        retirement: Retirement::of(spec, me, records),
+        has_get: spec.workloads.iter().any(|workload| workload.mix.get > 0.0),
+        has_scan: spec.workloads.iter().any(|workload| workload.mix.scan > 0.0),
+    })
+}
+
+impl Workload<Op> for KvWorkload {
     fn generate(&mut self, arrival: Arrival) -> Option<Op> {
-        Some(self.op(arrival.number))
+        Some(self.client.live_op(arrival.number, self.retirement.as_ref()))
     }
 
     fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>) {
         if let Outcome::Ok(ret) = outcome {
-            self.learn(op, ret);
+            self.client.learn(op, ret);
         }
+    }
+
+    fn written_keys(&self, op: &Op) -> Vec<WrittenKey> {
+        match op {
+            Op::Get { .. } | Op::Scan { .. } => Vec::new(),
+            // It returns the key's value, so it is the read of a mix that has no other.
+            Op::Decide { .. } if !self.has_get => Vec::new(),
+            Op::Put { key, .. }
+            | Op::Append { key, .. }
+            | Op::Cas { key, .. }
+            | Op::Delete { key }
+            | Op::Decide { key, .. } => vec![WrittenKey::Name(key.clone())],
+        }
+    }
+
+    fn read_of(&self, key: &WrittenKey) -> Option<Op> {
+        let WrittenKey::Name(key) = key else { return None };
+        if self.has_get {
+            return Some(Op::Get { key: key.clone() });
+        }
+        // A longer key continues with a digit, and the scan's end is exclusive.
+        self.has_scan.then(|| Op::Scan { from: key.clone(), to: [&key[..], b"0"].concat().into() })
     }
 }
 

@@ -18,6 +18,7 @@ mod keys;
 pub mod kv;
 pub mod lock;
 mod ranges;
+mod retirement;
 pub(crate) mod sql;
 mod table;
 pub mod transactions;
@@ -29,18 +30,35 @@ use contract::{ClientId, Outcome, Time};
 
 #[expect(deprecated, reason = "a released path")]
 pub use self::compat::OperationGenerator;
+pub use self::retirement::RETIRING_KINDS;
 use self::table::Family;
 pub use self::table::{WORKLOADS, call_kinds, own_operations};
 use crate::history::records::SharedRecords;
+use crate::history::written::WrittenKey;
 use crate::spec::RunSpec;
 
 /// A request that a client can carry to the system under test.
-pub(crate) trait Operation {
+pub trait Operation {
+    /// Its result.
     type Answer: Clone;
+
+    /// Its name in a run's summary.
+    fn name(&self) -> &'static str;
+
+    /// Whether it may change data.
+    fn is_write(&self) -> bool;
 }
 
 impl Operation for Op {
     type Answer = Ret;
+
+    fn name(&self) -> &'static str {
+        Op::name(self)
+    }
+
+    fn is_write(&self) -> bool {
+        !self.is_read()
+    }
 }
 
 /// A client's turn to start an operation.
@@ -53,8 +71,11 @@ pub(crate) struct Arrival {
 }
 
 /// A step of the final reads.
-pub(crate) enum FinalStep<O> {
+#[non_exhaustive]
+pub enum FinalStep<O> {
+    /// Perform this.
     Perform(O),
+    /// Wait this long.
     Pause(Duration),
 }
 
@@ -68,7 +89,17 @@ pub(crate) trait Workload<O: Operation> {
     /// Learns the outcome of its latest operation.
     fn learn(&mut self, _operation: &O, _outcome: &Outcome<O::Answer>) {}
 
-    /// Whether it reads the data back after the faults have healed.
+    /// The keys that an operation may change. The run can then read them back.
+    fn written_keys(&self, _operation: &O) -> Vec<WrittenKey> {
+        Vec::new()
+    }
+
+    /// An operation that only reads such a key. `None` if the workload has no reads, so the system may serve none.
+    fn read_of(&self, _key: &WrittenKey) -> Option<O> {
+        None
+    }
+
+    /// Whether its check needs reads of its own after the faults have healed.
     fn has_final_reads(&self) -> bool {
         false
     }
@@ -79,26 +110,11 @@ pub(crate) trait Workload<O: Operation> {
     }
 }
 
-/// One client's operations under any workload of keys and values.
-pub struct KeyValueWorkload(pub(crate) Box<dyn Workload<Op>>);
-
-impl KeyValueWorkload {
-    /// The workload that a spec gives to a client.
-    pub fn new(spec: &RunSpec, me: ClientId, records: &SharedRecords) -> Self {
-        match Family::of(&spec.plan_of(me).kind) {
-            Some(Family::KeyValue { create, .. }) => Self(create(spec, me, records)),
-            // A spec that a program has built may call its mix by any name.
-            _ => Self(kv::workload(spec, me, records)),
-        }
-    }
-
-    /// The operation of the arrival with this number and time, if it has one. Numbers start at 0, and must ascend.
-    pub fn generate(&mut self, number: u64, due: Time) -> Option<Op> {
-        self.0.generate(Arrival { number, due })
-    }
-
-    /// Learns the outcome of the latest operation.
-    pub fn learn(&mut self, op: &Op, outcome: &Outcome<Ret>) {
-        self.0.learn(op, outcome);
+/// The workload of keys and values that a spec gives to a client.
+pub(crate) fn key_value(spec: &RunSpec, me: ClientId, records: &SharedRecords) -> Box<dyn Workload<Op>> {
+    match Family::of(&spec.plan_of(me).kind) {
+        Some(Family::KeyValue { create, .. }) => create(spec, me, records),
+        // A spec that a program has built may call its mix by any name.
+        _ => kv::workload(spec, me, records),
     }
 }

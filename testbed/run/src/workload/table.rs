@@ -91,9 +91,9 @@ workloads! {
     "lin-kv" "Maelstrom: read, write and cas on linearizable keys"
         => Calls { create: calls::register::workload, model: "lin-kv" };
     "txn-list-append" "Maelstrom: transactions that read lists and append to them"
-        => Calls { create: calls::stateless::list_transactions, model: "txn-list-append" };
+        => Calls { create: calls::transactions::lists, model: "txn-list-append" };
     "txn-rw-register" "Maelstrom: transactions that read registers and write them"
-        => Calls { create: calls::stateless::register_transactions, model: "txn-rw-register" };
+        => Calls { create: calls::transactions::registers, model: "txn-rw-register" };
     "kafka" "Maelstrom: logs by key, which clients append to and poll"
         => Calls { create: calls::kafka::workload, model: "kafka" };
     "word-count" "jobs for nodes of Maelstrom, on texts in the service slow-kv"

@@ -9,10 +9,13 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::ranges::{self, RangeRead};
+use super::retirement::Retirement;
 use super::table::{FAMILIES, Family};
 use super::{Arrival, Operation, Workload};
-use crate::history::records::{Recorded, TransactionActions};
+use crate::history::records::{Recorded, SharedRecords, TransactionActions};
+use crate::history::written::WrittenKey;
 use crate::report::Finding;
+use crate::spec::RunSpec;
 use crate::spec::plan::{TransactionPlan, WorkloadPlan, key_name};
 
 /// The initial balance of every account.
@@ -228,17 +231,85 @@ impl TransactionGenerator {
     }
 }
 
-impl Operation for TransactionProgram {
-    type Answer = TransactionActions;
+impl TransactionBody {
+    /// Replaces the slots that were drawn with their live keys.
+    pub(super) fn use_live_keys(&mut self, retirement: &Retirement) {
+        let (Self::Lists(ops) | Self::Registers(ops)) = self else { return };
+        for op in ops {
+            match op {
+                TransactionOp::Read(key) => *key = retirement.key(*key, false),
+                TransactionOp::Write(key, _) => *key = retirement.key(*key, true),
+            }
+        }
+    }
+
+    fn written_keys(&self) -> impl Iterator<Item = WrittenKey> {
+        let ops = match self {
+            Self::Lists(ops) | Self::Registers(ops) | Self::Ranges { writes: ops, .. } => &ops[..],
+            Self::Nothing | Self::Transfer { .. } | Self::Total { .. } => &[],
+        };
+        ops.iter().filter_map(move |op| match (op, self) {
+            (TransactionOp::Read(_), _) => None,
+            (TransactionOp::Write(key, _), Self::Lists(_)) => Some(WrittenKey::List(*key)),
+            (TransactionOp::Write(key, _), _) => Some(WrittenKey::Register(*key)),
+        })
+    }
 }
 
-impl Workload<TransactionProgram> for TransactionGenerator {
+impl Operation for TransactionProgram {
+    type Answer = TransactionActions;
+
+    fn name(&self) -> &'static str {
+        if self.is_write() { "read-write" } else { "read-only" }
+    }
+
+    fn is_write(&self) -> bool {
+        matches!(self.0, TransactionBody::Transfer { .. }) || self.0.written_keys().next().is_some()
+    }
+}
+
+struct TransactionWorkload {
+    generator: TransactionGenerator,
+    retirement: Option<Retirement>,
+}
+
+/// The workload of transactions on keys that a spec gives to a client.
+pub(crate) fn workload(
+    spec: &RunSpec,
+    me: ClientId,
+    records: &SharedRecords,
+) -> Box<dyn Workload<TransactionProgram>> {
+    let store = spec.transactions.as_ref().expect("a run with transaction clients has `[transactions]`");
+    Box::new(TransactionWorkload {
+        generator: TransactionGenerator::new(spec.seed, me, spec.plan_of(me), store),
+        retirement: Retirement::of(spec, me, records),
+    })
+}
+
+impl Workload<TransactionProgram> for TransactionWorkload {
     fn generate(&mut self, arrival: Arrival) -> Option<TransactionProgram> {
         // Skipped arrivals still consume their draws.
-        while self.drawn < arrival.number {
-            self.draw();
+        while self.generator.drawn < arrival.number {
+            self.generator.draw();
         }
-        Some(self.draw())
+        let mut program = self.generator.draw();
+        if let Some(retirement) = &self.retirement {
+            program.0.use_live_keys(retirement);
+        }
+        Some(program)
+    }
+
+    fn written_keys(&self, program: &TransactionProgram) -> Vec<WrittenKey> {
+        program.0.written_keys().collect()
+    }
+
+    fn read_of(&self, key: &WrittenKey) -> Option<TransactionProgram> {
+        let body = match *key {
+            WrittenKey::List(key) => TransactionBody::Lists(vec![TransactionOp::Read(key)]),
+            WrittenKey::Register(key) => TransactionBody::Registers(vec![TransactionOp::Read(key)]),
+            _ => return None,
+        };
+        (self.generator.reads > 0.0).then_some(TransactionProgram(body))
     }
 }
 

@@ -9,11 +9,12 @@ use contract::region::Span;
 use contract::{Bytes, ClientId, Order, Time};
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
-use run::RunSpec;
 use run::arrivals::{Arrivals, arrivals_of_client};
 use run::plan::WorkloadPlan;
 use run::records::SharedRecords;
-use run::workload::transactions::{self, TransactionGenerator, TransactionOutput, TransactionProgram};
+use run::workload::FinalStep;
+use run::workload::transactions::{self, TransactionOutput, TransactionProgram};
+use run::{Agenda, Request, RunSpec};
 use sim::rng::{Keys, Purpose};
 use transaction::{ClusterLink, Database, Error, Transaction};
 
@@ -35,13 +36,14 @@ pub(crate) fn start(
     let client = TransactionClient {
         me,
         database: database.clone(),
+        agenda: Agenda::transactions(spec, me, &records),
         records,
         arrivals: Arrivals::new(spec, me),
         timeout: workload.timeout,
         only: spec.only.as_ref().map(|only| arrivals_of_client(only, me)),
         leaves: store.layout.leaves,
         draws: stream("transaction client"),
-        programs: TransactionGenerator::new(spec.seed, me, workload, &store.layout),
+        load_end: spec.load_end(),
     };
     database.spawn(client.run());
     link
@@ -57,17 +59,35 @@ struct TransactionClient {
     only: Option<BTreeSet<u64>>,
     leaves: f64,
     draws: ChaCha8Rng,
-    programs: TransactionGenerator,
+    agenda: Agenda<TransactionProgram>,
+    load_end: Time,
 }
 
 impl TransactionClient {
     async fn run(mut self) {
+        self.load().await;
+        // A shrunk run has few arrivals. Without final reads, nothing follows them.
+        if self.load_end == Time::FAR {
+            return;
+        }
+        self.sleep_until(self.load_end).await;
+        while let Some(step) = self.agenda.final_step(self.database.now()) {
+            match step {
+                FinalStep::Perform(request) => self.perform(request, None).await,
+                FinalStep::Pause(pause) => self.database.sleep(pause).await,
+                _ => unreachable!("a final step is a request or a pause"),
+            }
+        }
+    }
+
+    async fn load(&mut self) {
         let mut due = self.database.now();
         for arrival in 0.. {
             due = due + self.arrivals.next_gap();
-            // Generate the transaction even if this run skips it, so that later transactions get the same random
-            // numbers.
-            let program = self.programs.draw();
+            if due.max(self.database.now()) >= self.load_end {
+                return;
+            }
+            // A skipped transaction draws too, so that later ones get the same random numbers.
             let leaves: f64 = self.draws.random();
             let steps = self.draws.random_range(2..=3);
             if let Some(only) = &self.only {
@@ -77,18 +97,31 @@ impl TransactionClient {
                     Some(_) => {}
                 }
             }
-            let now = self.database.now();
-            if due > now {
-                self.database.sleep(due.since(now)).await;
+            self.sleep_until(due).await;
+            self.agenda.arrive(arrival, due);
+            while let Some(request) = self.agenda.next_request(self.database.now()) {
+                let is_of_load = request.due.is_some();
+                self.perform(request, (is_of_load && leaves < self.leaves).then_some(steps)).await;
             }
-            let invoked = self.database.now();
-            self.records.borrow_mut().arrived(self.me, due);
-            self.records.borrow_mut().begin_transaction(invoked, self.me, arrival, program.possible_writes());
-            let leaves_after = (leaves < self.leaves).then_some(steps);
-            let until = invoked + self.timeout;
-            let result = self.attempt(&program, leaves_after, until).await;
-            self.ended(&program, result, leaves_after.is_some());
         }
+    }
+
+    async fn sleep_until(&self, time: Time) {
+        let now = self.database.now();
+        if time > now {
+            self.database.sleep(time.since(now)).await;
+        }
+    }
+
+    async fn perform(&mut self, request: Request<TransactionProgram>, leaves_after: Option<u32>) {
+        let Request { operation: program, arrival, due, .. } = request;
+        let invoked = self.database.now();
+        if let Some(due) = due {
+            self.records.borrow_mut().arrived(self.me, due);
+        }
+        self.records.borrow_mut().begin_transaction(invoked, self.me, arrival, program.possible_writes());
+        let result = self.attempt(&program, leaves_after, invoked + self.timeout).await;
+        self.ended(&program, result, leaves_after.is_some());
     }
 
     async fn attempt(
@@ -127,6 +160,7 @@ impl TransactionClient {
             Err(Error::Conflict | Error::Timeout | Error::TooLarge) => Outcome::Aborted,
             Err(_) => Outcome::Unknown,
         };
+        self.agenda.ended(program, outcome == Outcome::Committed, now);
         let records = &mut *self.records.borrow_mut();
         records.counts.clients_gone += u64::from(leaves);
         if let Some(finding) = output.finding.filter(|_| outcome == Outcome::Committed) {

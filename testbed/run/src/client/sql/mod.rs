@@ -59,12 +59,13 @@ pub async fn run_client(
 ) {
     let (sql, store) =
         spec.sql.clone().zip(spec.transactions.as_ref()).expect("a run with SQL has transactions");
-    let mut programs = ProgramGenerator::new(&spec, me);
+    let programs = ProgramGenerator::new(&spec, me, &records);
     let mut client = SqlClient {
         begin: format!("BEGIN ISOLATION LEVEL {}", isolation_level(&sql, store)),
         set_up: Some(programs.set_up()),
         nodes: spec.world.nodes,
         node: NodeId((me.0 - 1) % spec.world.nodes + 1),
+        latest_node: None,
         connection: None,
         is_committing: false,
         me,
@@ -72,7 +73,7 @@ pub async fn run_client(
         records: Rc::clone(&records),
         sql,
     };
-    Driver { machine, me, spec, records }.run(&mut programs, &mut client).await;
+    Driver { machine, me, spec, records }.run(Box::new(programs), &mut client).await;
 }
 
 fn isolation_level(sql: &SqlSpec, store: &TransactionPlan) -> &'static str {
@@ -106,7 +107,9 @@ struct SqlClient {
     /// The statements that create the workload's table, until the client knows that it exists.
     set_up: Option<String>,
     nodes: u16,
+    /// The node of the next program.
     node: NodeId,
+    latest_node: Option<NodeId>,
     /// A program takes it out. So a timeout drops it, and a late answer can never reach the next program.
     connection: Option<Connection>,
     /// Whether the latest statement that was sent may take effect without a further one.
@@ -119,11 +122,27 @@ impl Client<Program> for SqlClient {
     async fn perform(&mut self, program: &Program, turn: Turn) -> Result<TransactionActions, Failure> {
         let mut actions = program.no_actions();
         self.is_committing = false;
+        self.latest_node = Some(self.node);
         match self.attempt(program, turn, &mut actions).await {
             Ok(()) if program.completion == Completion::Rollback => Err(Failure::no_effect("it rolled back")),
             Ok(()) => Ok(actions),
             Err(failure) => Err(self.give_up(failure)),
         }
+    }
+
+    fn can_turn(&self) -> bool {
+        true
+    }
+
+    fn turn_to(&mut self, node: NodeId) {
+        if node != self.node {
+            self.node = node;
+            self.connection = None;
+        }
+    }
+
+    fn latest_node(&self) -> Option<NodeId> {
+        self.latest_node
     }
 
     fn timed_out(&mut self) -> Failure {

@@ -1,5 +1,6 @@
 //! A client's requests to its node, and the form that their replies must have.
 
+use contract::NodeId;
 use program::net::Mailbox;
 use program::time::timeout;
 use serde_json::Value;
@@ -7,6 +8,7 @@ use serde_json::Value;
 use super::network::Message;
 use super::{Maelstrom, requests};
 use crate::client::{Client, Driver, Failure, TimeoutRule, Turn};
+use crate::spec::MaelstromWorkload;
 use crate::text::shown;
 use crate::workload::calls::Call;
 
@@ -30,11 +32,12 @@ pub(super) struct ReplyField<'a>(
     pub(super) &'a dyn Fn(&Value) -> bool,
 );
 
-/// It stays with one node.
+/// It stays with one node, unless a read-back names another.
 pub(super) struct CallClient<'a> {
     pub(super) maelstrom: &'a Maelstrom,
     driver: &'a Driver,
-    node: &'a str,
+    /// Its name for Maelstrom, and its id.
+    node: &'a (String, NodeId),
     mailbox: Mailbox,
     requests: u64,
 }
@@ -44,6 +47,20 @@ impl Client<Call> for CallClient<'_> {
 
     fn is_ready(&self) -> bool {
         self.maelstrom.started.borrow().len() == self.maelstrom.network.nodes.len()
+    }
+
+    /// The other workloads may promise their guarantees only to a client that stays.
+    fn can_turn(&self) -> bool {
+        self.maelstrom.workload == Some(MaelstromWorkload::LinKv)
+    }
+
+    fn turn_to(&mut self, node: NodeId) {
+        let known = self.maelstrom.network.nodes.iter().find(|(_, id)| *id == node);
+        self.node = known.expect("each node has a name");
+    }
+
+    fn latest_node(&self) -> Option<NodeId> {
+        Some(self.node.1)
     }
 
     async fn perform(&mut self, call: &Call, _: Turn) -> Result<Value, Failure> {
@@ -62,7 +79,7 @@ impl Client<Call> for CallClient<'_> {
 impl<'a> CallClient<'a> {
     pub(super) fn new(maelstrom: &'a Maelstrom, driver: &'a Driver) -> Self {
         let nodes = &maelstrom.network.nodes;
-        let node = &nodes[driver.me.slot() % nodes.len()].0;
+        let node = &nodes[driver.me.slot() % nodes.len()];
         Self { maelstrom, driver, node, mailbox: Mailbox::open(), requests: 0 }
     }
 
@@ -74,7 +91,7 @@ impl<'a> CallClient<'a> {
         field: Option<ReplyField<'_>>,
     ) -> Result<Value, RequestError> {
         let Maelstrom { deployment, network, .. } = self.maelstrom;
-        let node = self.node;
+        let (node, _) = self.node;
         self.requests += 1;
         body["type"] = kind.into();
         body["msg_id"] = self.requests.into();

@@ -27,14 +27,17 @@ pub(super) struct KeyValueClient<'a> {
     /// The position in `node_ids` of the node to ask next.
     position: usize,
     requests: u64,
+    /// The node that answered the latest operation. One without an answer has tried several.
+    answerer: Option<NodeId>,
 }
 
 impl<'a> KeyValueClient<'a> {
     pub(super) fn new(maelstrom: &'a Maelstrom, driver: &'a Driver) -> Self {
-        Self { maelstrom, driver, position: driver.me.slot(), requests: 0 }
+        Self { maelstrom, driver, position: driver.me.slot(), requests: 0, answerer: None }
     }
 
-    fn accept(&self, op: &Op, node: NodeId, reply: &Value) -> Result<Ret, Failure> {
+    fn accept(&mut self, op: &Op, node: NodeId, reply: &Value) -> Result<Ret, Failure> {
+        self.answerer = Some(node);
         let deployment = &self.maelstrom.deployment;
         let kind = format!("{}_ok", op.name());
         let result = match reply["type"] == *kind {
@@ -52,11 +55,25 @@ impl<'a> KeyValueClient<'a> {
 }
 
 impl Client<Op> for KeyValueClient<'_> {
+    fn can_turn(&self) -> bool {
+        true
+    }
+
+    fn turn_to(&mut self, node: NodeId) {
+        let position = self.maelstrom.network.nodes.iter().position(|(_, id)| *id == node);
+        self.position = position.expect("each node has a name");
+    }
+
+    fn latest_node(&self) -> Option<NodeId> {
+        self.answerer
+    }
+
     /// Asks one node after another, until one answers.
     async fn perform(&mut self, op: &Op, _: Turn) -> Result<Ret, Failure> {
         let Driver { me, spec, records, .. } = self.driver;
         let Maelstrom { deployment, network, .. } = self.maelstrom;
         let mailbox = Mailbox::open();
+        self.answerer = None;
         self.requests += 1;
         let id = self.requests;
         let [key, value] = arguments(op);

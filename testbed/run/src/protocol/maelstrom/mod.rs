@@ -105,7 +105,7 @@ impl Protocol for Maelstrom {
             } else if self.model.is_some() {
                 let context =
                     CallContext { spec: Rc::clone(&driver.spec), me: driver.me, keys: Rc::clone(&self.keys) };
-                driver.run(&mut *context.workload(), &mut CallClient::new(&self, &driver)).await;
+                driver.run(context.workload(), &mut CallClient::new(&self, &driver)).await;
             } else {
                 driver.run_key_value(KeyValueClient::new(&self, &driver)).await;
             }

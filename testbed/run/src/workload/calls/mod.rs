@@ -6,6 +6,7 @@ pub(crate) mod kafka;
 pub(super) mod register;
 mod shared;
 pub(super) mod stateless;
+pub(super) mod transactions;
 pub(super) mod word_count;
 
 use std::cell::RefCell;
@@ -13,7 +14,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use checker::models::AnyModel;
-use contract::ClientId;
+use contract::{ClientId, Time};
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 use sim::rng::{Keys, Purpose};
@@ -47,6 +48,14 @@ impl Call {
 
 impl Operation for Call {
     type Answer = Value;
+
+    fn name(&self) -> &'static str {
+        self.f
+    }
+
+    fn is_write(&self) -> bool {
+        !self.is_read
+    }
 }
 
 pub(crate) type CallWorkload = Box<dyn Workload<Call>>;
@@ -88,7 +97,17 @@ impl RunSpec {
 
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
     pub fn has_overtime(&self) -> bool {
-        self.call_model().is_some()
+        self.read_back.at_end || self.call_model().is_some()
+    }
+
+    /// The time after which clients take no more arrivals. Without overtime, the end of the run stops them instead.
+    pub fn load_end(&self) -> Time {
+        if self.has_overtime() { self.until } else { Time::FAR }
+    }
+
+    /// Whether the run would end with its load, but for the read-back.
+    pub(crate) fn has_overtime_for_read_back(&self) -> bool {
+        self.read_back.at_end && self.call_model().is_none()
     }
 
     /// Whether the clients, the workload and the nodes agree on the use of Maelstrom's protocol. Those of a scenario

@@ -5,6 +5,7 @@ use rand::Rng;
 use serde_json::Value;
 
 use super::{Call, CallContext, CallWorkload};
+use crate::history::written::WrittenKey;
 use crate::workload::{Arrival, Workload};
 
 struct RegisterWorkload {
@@ -32,6 +33,15 @@ impl Workload<Call> for RegisterWorkload {
             Call::new("cas", [from, to])
         };
         Some(Call { key: key.into(), ..call })
+    }
+
+    fn written_keys(&self, call: &Call) -> Vec<WrittenKey> {
+        Vec::from_iter(call.key.as_u64().filter(|_| !call.is_read).map(WrittenKey::Number))
+    }
+
+    fn read_of(&self, key: &WrittenKey) -> Option<Call> {
+        let WrittenKey::Number(key) = *key else { return None };
+        (self.context.plan().reads > 0.0).then(|| Call { key: key.into(), ..Call::read() })
     }
 
     fn learn(&mut self, call: &Call, outcome: &Outcome<Value>) {

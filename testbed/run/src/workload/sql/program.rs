@@ -63,6 +63,8 @@ pub(crate) enum Meaning {
     },
     /// No other key may be in the result.
     Reads(Vec<u64>),
+    /// The rows must also come in descending order of their keys.
+    ReadsDescending(Vec<u64>),
     /// Reads all accounts.
     SumsAccounts {
         keys: Vec<u64>,
@@ -78,6 +80,19 @@ pub(crate) enum Meaning {
 
 impl Operation for Program {
     type Answer = TransactionActions;
+
+    fn name(&self) -> &'static str {
+        match self.completion {
+            Completion::Autocommit => "schema change",
+            Completion::Rollback => "rollback",
+            Completion::Commit if self.is_write() => "read-write",
+            Completion::Commit => "read-only",
+        }
+    }
+
+    fn is_write(&self) -> bool {
+        self.written_keys().next().is_some()
+    }
 }
 
 impl Program {
@@ -87,6 +102,13 @@ impl Program {
             (_, true) => TransactionActions::Lists(Vec::new()),
             (_, false) => TransactionActions::Registers(Vec::new()),
         }
+    }
+
+    pub(super) fn written_keys(&self) -> impl Iterator<Item = u64> {
+        self.steps.iter().filter_map(|step| match step.meaning {
+            Meaning::Writes { key, .. } => Some(key),
+            _ => None,
+        })
     }
 
     pub(crate) fn possible_writes(&self) -> TransactionActions {
@@ -123,6 +145,7 @@ impl Step {
                 Ok(())
             }
             Meaning::Reads(keys) => record_reads(keys, &all, actions),
+            Meaning::ReadsDescending(keys) => record_reads(keys, &all, actions).and(check_descending(&all)),
             Meaning::SumsAccounts { keys, total } => {
                 record_reads(keys, &all, actions).and(check_total(&all, *total))
             }
@@ -176,6 +199,13 @@ fn record_reads(keys: &[u64], rows: &[&Row], actions: &mut TransactionActions) -
         }
     }
     Ok(())
+}
+
+fn check_descending(rows: &[&Row]) -> Result<(), Breach> {
+    if rows.iter().rev().is_sorted_by_key(|row| number(row, KEY)) {
+        return Ok(());
+    }
+    Err(Breach { check: "query-result", message: "a query's rows do not follow its ORDER BY".to_owned() })
 }
 
 fn check_total(rows: &[&Row], expected: i64) -> Result<(), Breach> {
@@ -239,6 +269,16 @@ mod tests {
         assert_eq!(reads(&["2,7"]), "read key 1 = nothing, read key 2 = 7");
         for rows in [&["3,7"][..], &["2,7", "2,7"], &["2,x"]] {
             assert_eq!(reads(rows), "query-result", "{rows:?}");
+        }
+    }
+
+    #[test]
+    fn rows_must_be_in_order_only_if_the_statement_asks_for_it() {
+        for form in 0..3 {
+            let select = || super::super::statements::Table::Lists.select(0, form);
+            let is_wrong = |rows| judge(select().meaning, rows) == "query-result";
+            assert!(!is_wrong(&["30,1", "10,2", "0,3"]));
+            assert_eq!(is_wrong(&["30,1", "0,3", "10,2"]), select().text.contains("ORDER BY"), "{form}");
         }
     }
 

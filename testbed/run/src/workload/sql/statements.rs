@@ -12,7 +12,10 @@ use sim::rng::{Keys, Purpose};
 
 use super::hermitage::Role;
 use super::program::{Completion, Meaning, Program, Step};
+use crate::history::records::SharedRecords;
+use crate::history::written::WrittenKey;
 use crate::spec::RunSpec;
+use crate::workload::retirement::Retirement;
 use crate::workload::transactions::{OPENING, TransactionBody, TransactionGenerator, TransactionOp};
 use crate::workload::{Arrival, Workload};
 
@@ -55,7 +58,10 @@ impl Table {
     }
 
     pub(super) fn read(self, number: u64) -> Step {
-        let key = self.key(number);
+        self.read_key(self.key(number))
+    }
+
+    fn read_key(self, key: u64) -> Step {
         Step::new(format!("SELECT k, v FROM {} WHERE k = {key}", self.name()), Meaning::Reads(vec![key]))
     }
 
@@ -63,12 +69,15 @@ impl Table {
     pub(super) fn select(self, number: u64, form: u8) -> Step {
         let group = number / GROUP;
         let keys = Vec::from_iter((0..GROUP).map(|place| self.key(group * GROUP + place)));
-        let predicate = match form {
-            0 => format!("c = {group}"),
-            1 => format!("c >= {group} AND {} > c", group + 1),
-            _ => format!("k BETWEEN {} AND {} ORDER BY k DESC", keys[0], keys[keys.len() - 1]),
+        let (predicate, meaning) = match form {
+            0 => (format!("c = {group}"), Meaning::Reads(keys)),
+            1 => (format!("c >= {group} AND {} > c", group + 1), Meaning::Reads(keys)),
+            _ => (
+                format!("k BETWEEN {} AND {} ORDER BY k DESC", keys[0], keys[keys.len() - 1]),
+                Meaning::ReadsDescending(keys),
+            ),
         };
-        Step::new(format!("SELECT k, v FROM {} WHERE {predicate}", self.name()), Meaning::Reads(keys))
+        Step::new(format!("SELECT k, v FROM {} WHERE {predicate}", self.name()), meaning)
     }
 
     pub(super) fn write(self, number: u64, value: u64) -> Step {
@@ -95,11 +104,13 @@ pub(crate) struct ProgramGenerator {
     table: Table,
     keys: u32,
     source: Source,
+    retirement: Option<Retirement>,
+    has_reads: bool,
     draws: ChaCha8Rng,
 }
 
 impl ProgramGenerator {
-    pub(crate) fn new(spec: &RunSpec, me: ClientId) -> Self {
+    pub(crate) fn new(spec: &RunSpec, me: ClientId, records: &SharedRecords) -> Self {
         let workload = &spec.workloads[spec.workload_of(me)];
         let store = spec.transactions.as_ref().expect("a run with SQL has transactions");
         let table =
@@ -109,7 +120,8 @@ impl ProgramGenerator {
             _ => Source::Transactions(Box::new(TransactionGenerator::new(spec.seed, me, workload, store))),
         };
         let draws = Keys::new(spec.seed).stream(Purpose::new("statements"), u64::from(me.0));
-        Self { drawn: 0, table, keys: store.keys, source, draws }
+        let retirement = Retirement::of(spec, me, records);
+        Self { drawn: 0, table, keys: store.keys, source, retirement, has_reads: workload.reads > 0.0, draws }
     }
 
     fn all_keys(&self) -> Vec<u64> {
@@ -134,19 +146,24 @@ impl ProgramGenerator {
         text
     }
 
-    /// The program that arrives at this time. `None` if the client has no part in that round.
-    fn draw(&mut self, due: Time) -> Option<Program> {
+    /// The next program, on the way to this arrival. `None` if the client has no part in that round.
+    fn draw(&mut self, arrival: Arrival) -> Option<Program> {
+        let is_skipped = self.drawn < arrival.number;
         self.drawn += 1;
         let transactions = match &mut self.source {
             Source::Hermitage(role) => return role.next_round(),
             Source::Transactions(transactions) => transactions,
         };
-        let steps = match transactions.draw().0 {
+        let mut body = transactions.draw().0;
+        if let Some(retirement) = self.retirement.as_ref().filter(|_| !is_skipped) {
+            body.use_live_keys(retirement);
+        }
+        let steps = match body {
             TransactionBody::Registers(ops) if self.table == Table::Entries => {
                 return Some(self.of_index(&ops));
             }
             TransactionBody::Lists(ops) | TransactionBody::Registers(ops) => {
-                ops.into_iter().map(|op| self.step(op, due)).collect()
+                ops.into_iter().map(|op| self.step(op, arrival.due)).collect()
             }
             TransactionBody::Transfer { from, to, amount } => {
                 let changes = [(from, '-', transactions.value()), (to, '+', transactions.value())];
@@ -236,9 +253,18 @@ impl Workload<Program> for ProgramGenerator {
     fn generate(&mut self, arrival: Arrival) -> Option<Program> {
         // Skipped arrivals still consume their draws.
         while self.drawn < arrival.number {
-            self.draw(arrival.due);
+            self.draw(arrival);
         }
-        self.draw(arrival.due)
+        self.draw(arrival)
+    }
+
+    fn written_keys(&self, program: &Program) -> Vec<WrittenKey> {
+        program.written_keys().map(WrittenKey::Number).collect()
+    }
+
+    fn read_of(&self, key: &WrittenKey) -> Option<Program> {
+        let WrittenKey::Number(key) = *key else { return None };
+        self.has_reads.then(|| self.table.program(vec![self.table.read_key(key)], Completion::Commit))
     }
 }
 

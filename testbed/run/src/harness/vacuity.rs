@@ -1,0 +1,43 @@
+//! Tells whether a run without a violation has tested what its scenario says.
+
+use std::collections::BTreeSet;
+
+use contract::NodeId;
+
+use crate::history::records::Records;
+use crate::report::{Fired, RunWarning};
+use crate::spec::RunSpec;
+use crate::spec::plan::origin;
+
+/// Why the run proves nothing. A node with a `damaged` disk may stay down.
+pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Option<String> {
+    let written = &records.written;
+    let unread = written.epochs.len() - written.read_at_end;
+    if !records.has_acknowledged_write() {
+        if spec.vacuity.needs_write && written.invoked > 0 {
+            let what =
+                if records.answered == 0 { "no operation was answered" } else { "no write was acknowledged" };
+            return Some(with_cause(what, written.last_failure.as_deref()));
+        }
+    } else if spec.read_back.at_end && unread > 0 {
+        let what = format!("no node answered the final read of {unread} of {} keys", written.epochs.len());
+        return Some(with_cause(&what, records.last_failure.as_deref()));
+    }
+    let silent = records.answers.silent_nodes().into_iter().find(|node| !damaged.contains(node))?;
+    spec.vacuity
+        .all_nodes_serve
+        .then(|| format!("{silent} never answered, but `check.all-nodes-serve` is set"))
+}
+
+fn with_cause(what: &str, cause: Option<&str>) -> String {
+    cause.map_or_else(|| what.to_owned(), |cause| format!("{what}: {cause}"))
+}
+
+pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[Fired]) -> BTreeSet<RunWarning> {
+    let has_fired = |name: &str| fired.iter().any(|it| it.action.is_some() && origin(&it.name) == name);
+    let idle = spec.vacuity.listed_faults.iter().filter(|name| !has_fired(name));
+    let mut warnings = BTreeSet::from_iter(idle.cloned().map(RunWarning::IdleFault));
+    warnings.extend(records.answers.silent_nodes().into_iter().map(RunWarning::SilentNode));
+    warnings.extend(records.written.lacks_reads.then_some(RunWarning::NoReads));
+    warnings
+}

@@ -1,0 +1,29 @@
+//! The ways in which a run tests less than its scenario suggests.
+
+use std::fmt;
+
+use contract::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// A fact that weakens a pass.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum RunWarning {
+    /// Clients tried this node, and it never answered.
+    SilentNode(NodeId),
+    /// The listed fault with this name never fired.
+    IdleFault(String),
+    /// Writes were to be read back, but their workload has no reads.
+    NoReads,
+}
+
+impl fmt::Display for RunWarning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::SilentNode(node) => write!(f, "{node} never answered a client"),
+            Self::IdleFault(name) => write!(f, "the fault `{name}` never fired"),
+            Self::NoReads => f.write_str("the workload has no reads, so a lost write cannot show"),
+        }
+    }
+}
