@@ -126,6 +126,15 @@ impl Inode {
         self.undo.iter().any(|record| record.page == page && record.sectors & 1 << bit != 0)
     }
 
+    /// The pages with a sector that is wrongly marked clean.
+    pub(crate) fn stuck_pages(&self) -> Vec<u64> {
+        let stuck = self.sector_faults.iter().flat_map(|faults| faults.stuck.keys());
+        let clean = stuck.filter(|sector| !self.is_dirty(**sector));
+        let mut pages = Vec::from_iter(clean.map(|sector| sector / SECTORS as u64));
+        pages.dedup();
+        pages
+    }
+
     /// Pages with content, which faults may hit.
     pub(crate) fn written_pages(&self) -> impl Iterator<Item = usize> {
         self.pages.iter().enumerate().filter(|(_, page)| page.content.is_some()).map(|(number, _)| number)

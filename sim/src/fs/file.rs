@@ -95,6 +95,16 @@ impl SimFile {
         Ok(())
     }
 
+    /// Reads the current content, without time, faults or any effect. Returns the number of bytes.
+    pub fn peek(&self, offset: u64, buf: &mut [u8]) -> usize {
+        self.inode.borrow().read(offset, buf)
+    }
+
+    /// The numbers of the 4 KiB pages with content that a failed sync left off the device, and no write has renewed.
+    pub fn stuck_pages(&self) -> Vec<u64> {
+        self.inode.borrow().stuck_pages()
+    }
+
     /// Writes as a store through a shared mapping does: at once, without errors, and only within the file's size.
     pub fn store(&self, offset: u64, bytes: &[u8]) {
         let len = self.inode.borrow().available(offset, bytes.len());
