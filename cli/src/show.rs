@@ -31,7 +31,7 @@ pub(crate) fn verdict(verdict: &Verdict, out: OutputStream, term: &Terminal) -> 
 
 /// A line of a list of faults.
 pub(crate) fn fault(fired @ Fired { at, name, because, .. }: &Fired) -> String {
-    let cause = if *because == format!("at {at}") { String::new() } else { format!(" ({because})") };
+    let cause = if *because == format!("at {at}") { String::new() } else { format!(" ({})", plain(because)) };
     format!("  {} {name}{cause}: {}\n", plain(&at.to_string()), plain(&fired.description()))
 }
 
@@ -217,10 +217,10 @@ pub(crate) fn report(
         line("faults", report.extent.to_string());
     }
     line("digest", report.digest.to_string());
+    text += &evidence(&report.verdict);
     if guests.is_some() {
         text += &answer_table(answers);
     }
-    text += &evidence(&report.verdict);
     let shown = report.counts().filter(|(_, n)| verbose || *n > 0);
     let table_lines: Vec<_> = shown.map(|(name, n)| vec![name.to_owned(), count(n)]).collect();
     if !table_lines.is_empty() {

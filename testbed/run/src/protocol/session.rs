@@ -146,5 +146,6 @@ impl<T: Transport> SessionClient<'_, T> {
 /// The start of an answer, for a message.
 pub(super) fn excerpt(bytes: &[u8]) -> String {
     const BYTES_MAX: usize = 200;
-    String::from_utf8_lossy(&bytes[..bytes.len().min(BYTES_MAX)]).trim().replace(char::is_control, " ")
+    let text = String::from_utf8_lossy(&bytes[..bytes.len().min(BYTES_MAX)]).replace(char::is_control, " ");
+    Vec::from_iter(text.split_whitespace()).join(" ")
 }
