@@ -149,6 +149,8 @@ impl Scenario {
             spec.spares_set_up = true;
             spec.settings.poll_slack =
                 Some(choices.make("cpu.poll-slack", &file.cpu.poll_slack)).filter(|it| !it.is_zero());
+            spec.settings.ext4 = self.persistence(choices) == Some(EXT4_ORDERED);
+            spec.settings.sparse_files = true;
         }
         spec.settings.sync_covers_name = file.disk.sync_covers_name;
         spec.settings.page_cache = self.page_cache(choices);
@@ -416,17 +418,26 @@ impl Scenario {
         }
         let known = config::SUBMISSIONS.iter().find(|(name, _)| *name == disk.submission.text);
         config.submission = known.expect("`disk.submission` was validated during parsing").1;
-        if let Some(given) = &disk.persistence {
-            let drawn = choices.make("disk.persistence", given);
-            let known = config::PERSISTENCES.iter().find(|(name, _)| *name == drawn.text);
+        if let Some(name) = self.persistence(choices) {
+            // These two differ only in a setting of the world.
+            let name = if name == config::POSIX_ORDERED { EXT4_ORDERED } else { name };
+            let known = config::PERSISTENCES.iter().find(|(known, _)| *known == name);
             config.persistence = known.expect("the persistence mode was validated during parsing").1;
-        } else if self.commands().is_some() {
-            // Most programs for Linux are written and tested on this file system.
-            config.persistence = config::Persistence::Ext4Ordered;
         }
         config
     }
+
+    /// The name of the disk's persistence, unless it is the profile's.
+    fn persistence(&self, choices: RandomStreams) -> Option<&'static str> {
+        match &self.file.disk.persistence {
+            Some(given) => Some(choices.make("disk.persistence", given).text),
+            None => self.commands().is_some().then_some(EXT4_ORDERED),
+        }
+    }
 }
+
+/// The persistence of commands. Most programs for Linux are written and tested on this file system.
+const EXT4_ORDERED: &str = "ext4-ordered";
 
 /// The initial membership. `None` means that all nodes are voters.
 fn founders(cluster: &Cluster, nodes: u16, choices: RandomStreams) -> Option<Membership> {

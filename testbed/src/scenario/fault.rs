@@ -371,6 +371,8 @@ pub(super) fn check_swarm(
         Some(kinds) => kinds.iter().map(|name| kind(&name.value)).collect(),
         None => {
             let all = KINDS.iter().map(|info| info.kind).filter(|kind| kind.is_in_default_swarm());
+            // A local file system of Linux cuts a read short only at the file's end or at an error (`filemap_read`).
+            let all = all.filter(|kind| !bounds.commands || *kind != Kind::ShortRead);
             all.filter(|kind| bounds.programs || !kind.is_of_programs()).collect()
         }
     };

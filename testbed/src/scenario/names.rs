@@ -251,7 +251,7 @@ sets! {
     /// I/O submission modes.
     Submissions, "submission", config::SUBMISSIONS.iter().map(|(name, _)| *name).collect();
     /// Crash guarantees of file systems.
-    Persistences, "persistence", config::PERSISTENCES.iter().map(|(name, _)| *name).collect();
+    Persistences, "persistence", config::PERSISTENCES.iter().map(|(name, _)| *name).chain([config::POSIX_ORDERED]).collect();
     /// The system calls for which a fault can wait.
     AwaitedCalls, "call", AwaitedCall::all().map(AwaitedCall::name).collect();
     /// Network profiles.

@@ -278,8 +278,10 @@ section! {
         /// Latency of a flush that includes metadata.
         "flush-metadata" flush_metadata: Option<WithSpan<Latency>>,
         /// Which unflushed changes may survive power loss. By default the profile's value, and `ext4-ordered` for commands.
+        /// Only commands get all rules of ext4. For other nodes, that name means `posix-ordered`.
         "persistence" persistence: Option<RandomizableField<ValidatedName<Persistences>>>,
         /// Whether a file's sync also makes its name durable. ext4, XFS and Btrfs do that, but POSIX does not promise it.
+        /// A command's `ext4-ordered` does not need this key.
         "sync-covers-name" sync_covers_name: bool = "false",
         /// The device's atomic write size. It is a power of two, at most 4KiB. Below 512B, a power loss tears sectors.
         /// By default the profile's value.

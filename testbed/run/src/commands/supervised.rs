@@ -71,7 +71,7 @@ fn supervise(
         poll_slack: spec.settings.poll_slack.unwrap_or_default(),
         nodes: RefCell::default(),
         output,
-        writes: RefCell::new(WriteLedger::new(spec.world.nodes)),
+        writes: RefCell::new(WriteLedger::new(spec)),
         report: RefCell::default(),
         ending: RefCell::default(),
     });

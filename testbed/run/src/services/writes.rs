@@ -13,6 +13,7 @@ use process::DATA;
 use sim::DiskEntry;
 
 use crate::report::{DataLoss, LossCause, Violation};
+use crate::spec::RunSpec;
 use crate::workload::kv::value_labels;
 
 /// How many unsynced writes of a node are remembered. Those of a file that is never synced would pile up.
@@ -86,6 +87,9 @@ struct Loss {
 
 pub(crate) struct WriteLedger {
     quorum: usize,
+    /// The name of the disks' rules.
+    model: &'static str,
+    is_ext4: bool,
     nodes: BTreeMap<NodeId, NodeLedger>,
     values: BTreeMap<Vec<u8>, ClientWrite>,
     losses: Vec<Loss>,
@@ -108,9 +112,11 @@ fn label(op: &Op) -> Option<&[u8]> {
 }
 
 impl WriteLedger {
-    pub(crate) fn new(nodes: u16) -> Self {
+    pub(crate) fn new(spec: &RunSpec) -> Self {
         Self {
-            quorum: usize::from(nodes / 2 + 1),
+            quorum: usize::from(spec.world.nodes / 2 + 1),
+            model: spec.settings.persistence_name(spec.world.disk.persistence),
+            is_ext4: spec.settings.is_ext4(spec.world.disk.persistence),
             nodes: BTreeMap::new(),
             values: BTreeMap::new(),
             losses: Vec::new(),
@@ -253,12 +259,13 @@ impl WriteLedger {
                 }
             }
         }
-        // A file vanishes whole if its folder was not synced.
+        // A file vanishes whole if its name was not synced.
+        let holder = if self.is_ext4 { "its file or its folder" } else { "its folder" };
         for file in ledger.paths.keys().filter(|file| entry_of(disk, **file).is_none()) {
             let sentences = [
                 format!("{node} had created {}", path(file)),
                 format!(
-                    "that name was gone after {node} lost power at {at}: a new name needs an fsync of its folder"
+                    "that name was gone after {node} lost power at {at}: a new name needs an fsync of {holder}"
                 ),
             ];
             let labels = self
@@ -310,7 +317,7 @@ impl WriteLedger {
     }
 
     /// Adds the losses that may explain a violation at this time: those of the values that it involves, else those of
-    /// any acknowledged value, else the latest others.
+    /// any acknowledged value, else the latest others. Then names the rules of the disks.
     pub(crate) fn add_losses(&self, violation: &mut Violation, involved: &[Bytes], at: Time) {
         let named = BTreeSet::from_iter(
             involved.iter().flat_map(|value| value_labels(value)).map(|(_, label)| label),
@@ -340,6 +347,7 @@ impl WriteLedger {
             let is_acknowledged = write.is_some_and(|write| write.acknowledged.is_some());
             violation.subjects.losses.push(DataLoss { is_acknowledged, ..loss.data.clone() });
         }
+        violation.evidence.push(format!("disk model: {}", self.model));
     }
 }
 
