@@ -1,9 +1,11 @@
 //! Run specs and contexts, their released predecessors, and a system under test from another crate.
 
 use std::fs;
+use std::process::Command;
+use std::time::Duration;
 
 use contract::kv::{Op, Ret};
-use contract::{ClientId, Control, FailureModel, Membership, NodeId, Outcome, Time};
+use contract::{ClientId, Control, Env, FailureModel, Membership, NodeId, Outcome, Time};
 use run::coverage::{self, Coverage, Interest};
 use run::nemesis::{FaultTarget, Stop, Wake};
 use run::{inject, node_taken_down, observe};
@@ -262,4 +264,28 @@ fn user_defined_system_gets_fault_injection_and_linearizability_checking() {
     assert_eq!(verdict(""), Verdict::Ok);
     let lost = verdict("[[fault]]\nkind = 'crash'\nat = '100ms'\nrestart-after = '10ms'");
     assert_eq!(lost.to_string(), "Violation of linearizable");
+}
+
+#[test]
+#[ignore = "another test runs it in a process of its own"]
+fn spins() {
+    let text = "name = 'stuck'\ncluster = { nodes = 1, protocol = 'solo' }";
+    let scenario = Scenario::parse("x.toml", text, &[]).expect("the scenario should parse");
+    let spec = scenario.spec(Seed(7), None).expect("the scenario should yield a run spec");
+    let harness = Harness::new(&spec, RunContext::default(), 0, || None);
+    // An engine runs in such a task. This one waits as in a loop, but leaves the cores to other tests.
+    harness.world.env(NodeId(1)).spawn(async { std::thread::park_timeout(Duration::from_secs(60)) });
+    let system =
+        VolatileRegister { world: harness.world.clone(), records: harness.records.clone(), value: None };
+    drop(harness.run(system, &mut || None));
+}
+
+#[test]
+fn endless_loop_of_a_system_ends_the_process_with_its_scenario_and_seed() {
+    let mut command = Command::new(std::env::current_exe().expect("the test binary should have a path"));
+    command.args(["--ignored", "--exact", "spec::spins"]).env("SEEDBED_SPIN_SECONDS", "1");
+    let output = command.output().expect("the test binary should start");
+    let errors = String::from_utf8_lossy(&output.stderr);
+    assert_eq!(output.status.code(), Some(3), "{errors}");
+    assert!(errors.contains("stuck, seed 7: a protocol or an engine spins"), "{errors}");
 }

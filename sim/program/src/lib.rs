@@ -49,4 +49,4 @@ pub use points::{Points, chance, sometimes};
 pub use reports::{NodeReport, ReportListener, State};
 pub use task::{Aborted, JoinHandle, spawn, spawn_blocking, who_panicked, who_runs, yield_now};
 pub use views::Listener;
-pub use watchdog::WatchedRun;
+pub use watchdog::{Activity, WatchedRun};

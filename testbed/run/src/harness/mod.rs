@@ -12,9 +12,11 @@ use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::hash::Hash;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use contract::{Address, ClientId, GroupId, LogShape, NodeId, Replica, Time, WireSize};
+use program::{Activity, WatchedRun};
 use sim::{Event, World, WorldConfig};
 use timeline::Recorder;
 
@@ -66,6 +68,9 @@ pub struct Harness<M> {
     pub(crate) judge: HistoryCheck,
     pub(crate) review: Option<Review>,
     pub(crate) is_traced: bool,
+    /// Whether the system itself notices code that spins. Programs and commands do, and can name the machine.
+    pub(crate) has_own_watchdog: bool,
+    activity: Arc<Activity>,
     keep_disks: bool,
     reached: Rc<Cell<Time>>,
     /// The sample at the end of the warm-up.
@@ -116,8 +121,11 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
         let world = World::with_settings(&config, &spec.settings);
         let is_traced = trace.is_some();
-        if let Some(trace) = trace {
-            world.set_trace(trace);
+        let activity = Arc::<Activity>::default();
+        if let Some(mut trace) = trace {
+            // The reader of a trace may hold a run up for any time.
+            let activity = Arc::clone(&activity);
+            world.set_trace(Box::new(move |line: &str| activity.unwatched(|| trace(line))));
         }
         if traces_only_content {
             world.trace_only_content();
@@ -140,6 +148,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             judge,
             review: None,
             is_traced,
+            has_own_watchdog: false,
+            activity,
             keep_disks,
             reached,
             warm: None,
@@ -215,6 +225,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));
         let mut last_verdict = None;
         let end = panics::catch(|| {
+            let _watched = (!self.has_own_watchdog).then(|| self.start_watchdog());
             let end = self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded);
             last_verdict = end.is_none().then(|| system.last_verdict()).flatten().map(Ending::from);
             end
@@ -247,6 +258,13 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             }
         };
         self.finish(system, nemesis, &expectations, (ending, last_verdict), exceeded)
+    }
+
+    fn start_watchdog(&self) -> WatchedRun {
+        // The seed alone does not repeat a run that a hunt has branched.
+        let origin = if self.spec.branches().next().is_some() { "a branch of " } else { "" };
+        self.activity.note_event(self.world.now());
+        self.activity.watch(&format!("{origin}{}", self.spec.scenario), self.spec.seed)
     }
 
     fn simulate<S: SystemUnderTest<Message = M>>(
@@ -303,6 +321,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                     sample(spec, world, &records.borrow(), system)
                 });
             }
+            self.activity.note_event(world.now());
             match event {
                 Event::Control(number) => match Wake::decode(number) {
                     Wake::Measure => expectations.measure(sample(spec, world, &records.borrow(), system)),
@@ -325,7 +344,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             if let Some(ending) = system.ending() {
                 return Some(EarlyStopReason::Ending(ending));
             }
-            if let Some(violation) = judge.check_new_events(&mut records.borrow_mut()) {
+            let found = self.activity.unwatched(|| judge.check_new_events(&mut records.borrow_mut()));
+            if let Some(violation) = found {
                 return Some(violation.into());
             }
             if let Some((node, stop)) = nemesis.unexplained() {

@@ -289,6 +289,7 @@ pub(crate) fn run_on(
         harness.judge = judge;
         clients
     });
+    harness.has_own_watchdog = true;
     let programs = ProgramCluster::new(&harness, bed, clients, model);
     harness.run(programs, exceeded)
 }

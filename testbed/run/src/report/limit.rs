@@ -42,7 +42,7 @@ pub enum Exceeded {
         /// The number of the host's error. `None` if the program is missing.
         error: Option<i32>,
     },
-    /// A thread of a command computes for seconds, and its system calls do no input or output.
+    /// A thread of a command computes for seconds while simulated time hardly passes.
     Busy {
         /// The node or client.
         machine: Address,
@@ -118,8 +118,7 @@ impl fmt::Display for Exceeded {
             }
             Self::Busy { machine, thread } => write!(
                 f,
-                "thread {thread} of {machine} spins: it computes for seconds without input or output, \
-                 and computing takes no simulated time"
+                "thread {thread} of {machine} spins: it computes for seconds while simulated time hardly passes"
             ),
             Self::ProcessLost(machine) => {
                 write!(f, "a process of {machine} was killed from outside the simulation")
