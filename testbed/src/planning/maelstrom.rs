@@ -25,6 +25,7 @@ impl Scenario {
             given.median_latency.as_ref().map(|it| choices.make("maelstrom.median-latency", it));
         spec.max_latency = given.max_latency.as_ref().map(|it| choices.make("maelstrom.max-latency", it));
         spec.tick = given.tick.as_ref().map(|it| choices.make("maelstrom.tick", &it.value));
+        spec.storm_limit = Some(given.storm_limit);
         Some(spec)
     }
 }

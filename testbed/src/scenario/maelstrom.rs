@@ -29,6 +29,8 @@ section! {
         "median-latency" median_latency: Option<RandomizableField<Duration>>,
         /// The longest time until an element shows in all reads must stay below this. Off by default.
         "max-latency" max_latency: Option<RandomizableField<Duration>>,
+        /// A run is inconclusive once a node sends more messages in one simulated second. Each request so far adds 100.
+        "storm-limit" storm_limit: u64 = "20_000",
         /// The interval at which each node gets a message `tick`. Off by default.
         "tick" tick: Option<WithSpan<RandomizableField<Duration>>>,
     }

@@ -32,6 +32,9 @@ pub struct MaelstromSpec {
     /// Each node gets a message `tick` at this interval.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tick: Option<Duration>,
+    /// A run ends once a node sends more messages in one simulated second. Each request of a client raises this limit.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub storm_limit: Option<u64>,
 }
 
 impl MaelstromSpec {

@@ -30,13 +30,22 @@ pub(super) struct Network {
     has_services: bool,
     /// The messages of clients, and all others.
     pub(super) counts: Cell<[MessageCounts; 2]>,
+    /// The number of messages that clients have sent.
+    pub(super) requests: Cell<u64>,
     /// The hashes of the lines that have reached or left a client or a service.
     delivered: RefCell<BTreeSet<u64>>,
 }
 
 impl Network {
     pub(super) fn new(nodes: Vec<(String, NodeId)>, clients: u16, has_services: bool) -> Self {
-        Self { nodes, clients, has_services, counts: Cell::default(), delivered: RefCell::default() }
+        Self {
+            nodes,
+            clients,
+            has_services,
+            counts: Cell::default(),
+            requests: Cell::new(0),
+            delivered: RefCell::default(),
+        }
     }
 
     pub(super) fn name_of(&self, node: NodeId) -> &str {
@@ -60,7 +69,12 @@ impl Network {
     }
 
     fn has_client(&self, ends: [Address; 2]) -> bool {
-        ends.iter().any(|end| matches!(end, Address::Client(client) if client.0 <= self.clients))
+        ends.into_iter().any(|end| self.is_client(end))
+    }
+
+    /// The machine of the services does not count.
+    fn is_client(&self, machine: Address) -> bool {
+        matches!(machine, Address::Client(client) if client.0 <= self.clients)
     }
 
     /// The line of a message, with a new id. The type comes first in the body, because reports cut long lines.
@@ -85,6 +99,9 @@ impl Network {
         let to = self.address(&message.dest).expect("the destination was checked");
         mailbox.send(to, &self.line(message));
         self.count(self.has_client([here(), to]), |counts| counts.sent += 1);
+        if self.is_client(here()) {
+            self.requests.update(|requests| requests + 1);
+        }
     }
 
     /// The line of a message between [`STARTER`] and a node. It crosses no network.

@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{Address, NodeId};
+use contract::{Address, NodeId, Time};
 
 use futures::future::{Either, select};
 use program::net::Mailbox;
@@ -27,6 +27,17 @@ const LINE_BYTES_MAX: usize = 64 << 20;
 /// A node has 10 s to answer a greeting. They are counted in steps, so a pause of the node uses up only one.
 const GREETING_STEPS: u32 = 100;
 const GREETING_STEP: Duration = Duration::from_millis(100);
+/// Each request of a client raises the storm limit by this. So a node may resend all that it was ever told ten times a
+/// second to ten peers. An exchange that never ends takes 2000 messages a second at Maelstrom's least latency.
+const MESSAGES_PER_REQUEST: u64 = 100;
+const STORM_WINDOW: Duration = Duration::from_secs(1);
+
+/// The messages that a node has sent within [`STORM_WINDOW`].
+#[derive(Default)]
+struct RecentMessages {
+    since: Time,
+    count: u64,
+}
 
 struct Relay {
     maelstrom: Rc<Maelstrom>,
@@ -44,6 +55,7 @@ struct Relay {
     /// The output after the last newline.
     partial: RefCell<Vec<u8>>,
     lines: Cell<u64>,
+    recent: RefCell<RecentMessages>,
 }
 
 /// Starts the tasks that serve a node's command.
@@ -59,6 +71,7 @@ pub(super) fn relay(maelstrom: Rc<Maelstrom>, node: NodeId, process: &Rc<GuestPr
         asked: RefCell::default(),
         partial: RefCell::default(),
         lines: Cell::new(0),
+        recent: RefCell::default(),
     });
     let [writer, receiver, reader] = [(); 3].map(|()| Rc::clone(&relay));
     drop(spawn(async move {
@@ -109,7 +122,8 @@ impl Relay {
     async fn read_output(&self) {
         loop {
             let bytes = self.process.child.stdout.read().await;
-            if bytes.is_empty() {
+            // A node that prints for ever would keep the run from its end. Unread, it blocks on its pipe.
+            if bytes.is_empty() || self.is_storming() {
                 return;
             }
             for part in bytes.split_inclusive(|byte| *byte == b'\n') {
@@ -159,6 +173,7 @@ impl Relay {
             let what = format!("sent a message with the unknown {role} {}", shown(&format!("{name:?}")));
             return refuse(&format!("unknown-{role}"), &what, "`init` gives the names of the nodes.");
         }
+        self.count(&message);
         let Some(to) = network.address(&message.dest) else {
             if self.held.borrow().is_some() {
                 self.answers.push(message.body.clone());
@@ -167,6 +182,32 @@ impl Relay {
         };
         self.asked.borrow_mut().extend(self.held.borrow().as_ref().map(|_| to));
         network.send(&self.mailbox, message);
+    }
+
+    /// Counts a message of the node, and ends the run in a storm. The budget of events would take hours to do that.
+    fn count(&self, message: &Message) {
+        let deployment = &self.maelstrom.deployment;
+        let now = deployment.now();
+        if now.since(self.recent.borrow().since) >= STORM_WINDOW {
+            self.recent.replace(RecentMessages { since: now, count: 0 });
+        }
+        self.recent.borrow_mut().count += 1;
+        if self.is_storming() {
+            deployment.end(Ending::Undecided(format!(
+                "a storm of messages: {} sent {} within a second, the last of type {} to {}; \
+                 if that is meant, raise maelstrom.storm-limit",
+                self.network().name_of(self.node),
+                self.recent.borrow().count,
+                shown(&message.body["type"].to_string()),
+                message.dest,
+            )));
+        }
+    }
+
+    fn is_storming(&self) -> bool {
+        let explained = MESSAGES_PER_REQUEST * self.network().requests.get();
+        let unexplained = self.recent.borrow().count.saturating_sub(explained);
+        self.maelstrom.settings.storm_limit.is_some_and(|limit| unexplained > limit)
     }
 
     /// Sends `init`, and `topology` if the workload has one. A node that has lost its memory needs both again.
