@@ -5,6 +5,7 @@ use std::iter;
 use serde_json::json;
 use testbed::checker::formats::{edn, jsonl};
 use testbed::plan::Plan;
+use testbed::scenario::KnownFinding;
 use testbed::show::run_chapter;
 use testbed::view::page::{Chapter, Tone};
 use testbed::{RunContext, RunSpec, Seed, Verdict};
@@ -20,6 +21,8 @@ use crate::scenarios;
 use crate::show;
 use crate::stopwatch::Stopwatch;
 use crate::term::{Style, Terminal};
+use crate::text::one_line;
+use crate::wrap::wrapped;
 
 /// Runs the scenario and prints its report.
 pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -68,8 +71,10 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
         lines.finish()?;
     }
     let report = &run.report;
+    let known = KnownFinding::of_run(scenario.known_findings(), &run);
     if args.json {
         let mut document = json!({ "report": &report, "plan": released_plan(&spec), "reproduce": &again });
+        document["known_finding"] = json!(known.map(|finding| &finding.name));
         document["measures"] = json!(run.measurements.all());
         document["answers"] = json!(run.answers);
         document["warnings"] = json!(run.warnings);
@@ -82,6 +87,9 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     let out = Terminal::people(args.json);
     let mut text = show::report(&spec, &run, took, args.verbose, out, term);
     text += &guests::unsupported_note(run.guests.as_ref());
+    if let Some(KnownFinding { name, reason, .. }) = known {
+        text += &(wrapped("known       ", &one_line(&format!("{name}: {reason}"))) + "\n");
+    }
     if report.verdict != Verdict::Ok {
         text += &format!("{} {again}\n", term.paint(out, Style::Bold, "reproduce: "));
     }

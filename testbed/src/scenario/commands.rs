@@ -143,7 +143,10 @@ pub(super) fn spec(
     spec.install = cluster.install.as_ref().map(|install| install.value.clone());
     // A replay must find the folder from any other, and as JSON holds only text, the path is made lossless first.
     let path = std::path::absolute(Path::new(sources.file())).unwrap_or_default();
-    spec.folder = path.parent().unwrap_or(&path).to_string_lossy().into_owned().into();
+    let folder = path.parent().unwrap_or(&path);
+    // The folder of a built-in scenario does not exist.
+    let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
+    spec.folder = folder.to_string_lossy().into_owned().into();
     Some(spec)
 }
 

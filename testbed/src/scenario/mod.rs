@@ -28,6 +28,7 @@ mod diagnostic;
 pub(crate) mod fault;
 mod fault_targets;
 pub(crate) mod geography;
+mod known;
 pub(crate) mod latency;
 pub(crate) mod maelstrom;
 mod maxima;
@@ -67,6 +68,7 @@ use crate::registry;
 pub use comparison::ComparisonPlan;
 pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
 pub use fault::keys;
+pub use known::KnownFinding;
 pub use names::profiles;
 pub use reference::reference;
 pub use seeds::{Seeds, SeedsError};
@@ -84,6 +86,7 @@ pub struct Scenario {
     pub(crate) geography: Option<Geography>,
     pub(crate) faults: Vec<FaultSpec>,
     pub(crate) swarm: Option<SwarmSpec>,
+    known: Vec<KnownFinding>,
 }
 
 /// The inputs of a scenario, sufficient to parse it again.
@@ -168,12 +171,12 @@ impl Scenario {
         for error in errors {
             problems.add::<()>(error.span().unwrap_or(0..0), error.message());
         }
-        let known = rows::names(root.get_ref(), &mut problems);
+        let row_names = rows::names(root.get_ref(), &mut problems);
         match row {
             Some(row) => rows::apply(root.get_mut(), row, &mut problems),
-            None if known.is_empty() => {}
+            None if row_names.is_empty() => {}
             None => {
-                let help = format!("name one, for example --row {}", known[0]);
+                let help = format!("name one, for example --row {}", row_names[0]);
                 let message = "the scenario has rows, and none is selected";
                 problems.add_with_help::<()>(0..0, message, help);
             }
@@ -213,6 +216,7 @@ impl Scenario {
             decoded.as_ref().and_then(|decoded| commands::spec(&decoded.cluster, &sources, &mut problems));
         let geography = decoded.as_ref().and_then(|file| Geography::of(&file.net, &mut problems));
         let faults = decoded.as_ref().map(|file| check::check(file, commands.as_ref(), &mut problems));
+        let known = decoded.as_ref().map(|file| known::read(file, row, &mut problems)).unwrap_or_default();
         if let (Some(file), Some(options)) =
             (&decoded, root.get_ref().get("cluster").and_then(|c| c.get_ref().get("options")))
             && file.cluster.options.is_fixed()
@@ -234,6 +238,7 @@ impl Scenario {
             geography,
             faults,
             swarm,
+            known,
         };
         // Protocol options can be random, and only concrete values can be validated. Build the run for seed 0 to check
         // one set of values.
@@ -254,6 +259,11 @@ impl Scenario {
     /// The commands, if its nodes run unmodified programs.
     pub fn commands(&self) -> Option<&CommandSpec> {
         self.commands.as_ref()
+    }
+
+    /// The findings that it accepts, in the order of its file.
+    pub fn known_findings(&self) -> &[KnownFinding] {
+        &self.known
     }
 
     /// The inputs that it was parsed from.

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::commands::{Client, NodeOverrides, Output};
 use super::condition::{ClaimSchema, ConditionSchema, CoverageGoal, UsualClaims};
 use super::decode::{OneOrMany, TextTable, WithSpan, section};
+use super::known::Known;
 use super::latency::Latency;
 use super::maelstrom::Maelstrom;
 use super::mix::MixChoice;
@@ -65,6 +66,8 @@ section! {
         "check" check: Check = "{}",
         /// Expectations on a run's measures.
         "expect" expectations: Vec<WithSpan<Expect>> = "[]",
+        /// Accepted findings. Sweeps and hunts count them apart, and go on.
+        "known" known: Vec<WithSpan<Known>> = "[]",
         /// Time and event limits of a run.
         "budget" budget: Budget = "{}",
         /// The comparison that `seedbed compare` makes without flags.

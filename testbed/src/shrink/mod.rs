@@ -30,6 +30,7 @@ mod workers;
 use contract::Time;
 
 use crate::report::{FindingKind, Report, Verdict};
+use crate::scenario::KnownFinding;
 use crate::spec::RunSpec;
 use search::{FailingRun, ShrinkSearch};
 
@@ -110,15 +111,29 @@ pub fn shrink_spec(
     spec: &RunSpec,
     effort: Effort,
     workers: &dyn Workers,
+    proceed: impl FnMut(Progress) -> bool,
+) -> Result<ShrunkRun, DoesNotFail> {
+    shrink_spec_apart(spec, &[], effort, workers, proceed)
+}
+
+/// Like [`shrink_spec`], but keeps the failure apart from the `known` findings that share its signature.
+///
+/// # Errors
+/// If the spec does not fail.
+pub fn shrink_spec_apart(
+    spec: &RunSpec,
+    known: &[KnownFinding],
+    effort: Effort,
+    workers: &dyn Workers,
     mut proceed: impl FnMut(Progress) -> bool,
 ) -> Result<ShrunkRun, DoesNotFail> {
-    let first = FailingRun::of(spec.clone());
+    let first = FailingRun::of(spec.clone(), known);
     let Verdict::Violation(finding) = &first.report.verdict else {
         return Err(DoesNotFail { verdict: first.report.verdict });
     };
     let finding = finding.clone();
     let before = first.size();
-    let mut search = ShrinkSearch::new(first, finding, effort, workers, &mut proceed);
+    let mut search = ShrinkSearch::new(first, finding, known, effort, workers, &mut proceed);
     search.exhaust();
     let after = search.best.size();
     let ShrinkSearch { best, runs, stopped: cut_short, .. } = search;

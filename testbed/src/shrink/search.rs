@@ -9,6 +9,7 @@ use super::weight::{least, weight};
 use super::{Effort, Progress, Size, Workers};
 use crate::registry;
 use crate::report::{Finding, Report, Verdict};
+use crate::scenario::KnownFinding;
 
 /// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
 /// in order counts.
@@ -20,15 +21,18 @@ pub(super) struct FailingRun {
     pub(super) report: Report,
     pub(super) invoked: Vec<(ClientId, u64)>,
     weight: u64,
+    /// The name of the known finding that it shows.
+    known: Option<String>,
 }
 
 impl FailingRun {
     /// Runs and weighs a spec.
-    pub(super) fn of(spec: RunSpec) -> Self {
+    pub(super) fn of(spec: RunSpec, known: &[KnownFinding]) -> Self {
         let run = registry::run_spec(&spec, RunContext::default());
         let struck = run.report.fired.iter().filter(|fired| fired.action.is_some()).count();
         let weight = weight(&spec, struck, run.invoked.len(), run.report.simulated);
-        Self { spec, report: run.report, invoked: run.invoked, weight }
+        let known = KnownFinding::of_run(known, &run).map(|finding| finding.name.clone());
+        Self { spec, report: run.report, invoked: run.invoked, weight, known }
     }
 
     pub(super) fn size(&self) -> Size {
@@ -44,11 +48,8 @@ impl FailingRun {
         }
     }
 
-    fn fails_as(&self, signature: &str) -> bool {
-        match &self.report.verdict {
-            Verdict::Violation(finding) => finding.signature == signature,
-            Verdict::Ok | Verdict::Inconclusive { .. } => false,
-        }
+    fn fails_as(&self, other: &Self) -> bool {
+        self.report.verdict.agrees(&other.report.verdict) && self.known == other.known
     }
 }
 
@@ -62,6 +63,7 @@ pub(super) struct ShrinkSearch<'a> {
     pub(super) best: FailingRun,
     /// The finding of the original run.
     pub(super) finding: Finding,
+    known: &'a [KnownFinding],
     pub(super) stopped: bool,
     pub(super) runs: u64,
     events: u64,
@@ -78,6 +80,7 @@ impl<'a> ShrinkSearch<'a> {
     pub(super) fn new(
         best: FailingRun,
         finding: Finding,
+        known: &'a [KnownFinding],
         effort: Effort,
         workers: &'a dyn Workers,
         proceed: &'a mut dyn FnMut(Progress) -> bool,
@@ -86,6 +89,7 @@ impl<'a> ShrinkSearch<'a> {
         Self {
             best,
             finding,
+            known,
             stopped: false,
             runs: 0,
             events: 0,
@@ -120,9 +124,9 @@ impl<'a> ShrinkSearch<'a> {
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
         let outcomes: Vec<OnceLock<Option<ShrinkAttempt>>> = specs.iter().map(|_| OnceLock::new()).collect();
-        let (signature, lighter, bug_decides) = (&self.finding.signature, self.best.weight, self.bug_decides);
+        let (best, known, bug_decides) = (&self.best, self.known, self.bug_decides);
         self.workers.until(specs.len(), &|index| {
-            let outcome = attempt(&specs[index], signature, lighter, bug_decides);
+            let outcome = attempt(&specs[index], best, known, bug_decides);
             let better = outcome.as_ref().is_some_and(|outcome| outcome.better.is_some());
             assert!(outcomes[index].set(outcome).is_ok(), "a worker ran the same job twice");
             better
@@ -162,14 +166,19 @@ fn passes_without_its_bug(spec: &RunSpec) -> bool {
 }
 
 /// Tries a spec. Returns `None` without running it if its minimum weight is too high.
-fn attempt(spec: &RunSpec, signature: &str, lighter: u64, bug_decides: bool) -> Option<ShrinkAttempt> {
-    if least(spec) >= lighter {
+fn attempt(
+    spec: &RunSpec,
+    best: &FailingRun,
+    known: &[KnownFinding],
+    bug_decides: bool,
+) -> Option<ShrinkAttempt> {
+    if least(spec) >= best.weight {
         return None;
     }
-    let best = FailingRun::of(spec.clone());
-    let events = best.report.world.events;
+    let run = FailingRun::of(spec.clone(), known);
+    let events = run.report.world.events;
     let better =
-        best.fails_as(signature) && best.weight < lighter && (!bug_decides || passes_without_its_bug(spec));
-    let better = better.then(|| Box::new(best));
+        run.fails_as(best) && run.weight < best.weight && (!bug_decides || passes_without_its_bug(spec));
+    let better = better.then(|| Box::new(run));
     Some(ShrinkAttempt { events, better })
 }

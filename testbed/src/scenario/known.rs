@@ -1,0 +1,237 @@
+//! The tables `[[known]]`: findings that a scenario accepts.
+//!
+//! Each run is matched on its own, by its signature and its [`Subjects`]. So a known finding and a new one may share a
+//! signature. Seedbed's messages are never matched, because their wording may change.
+
+use std::collections::BTreeSet;
+
+use contract::NodeId;
+use run::RunResult;
+use serde::{Deserialize, Serialize};
+
+use super::decode::{OneOrMany, WithSpan, section};
+use super::diagnostic::{ProblemList, suggest};
+use super::names::{Faults, NameSet, ValidatedName};
+use super::numbered;
+use super::sections::File;
+use crate::report::{DataLoss, Fired, LossCause, Subjects};
+
+section! {
+    /// A finding that sweeps and hunts count apart. A failure must fit every key that is given.
+    Known {
+        /// Its name in summaries. By default `known-1`, `known-2` and so on.
+        "name" name: Option<WithSpan<String>>,
+        /// Why it is accepted. Required.
+        "reason" reason: WithSpan<String>,
+        /// The failure's signature, or its start up to a slash. A list allows several. Required.
+        "signature" signatures: WithSpan<OneOrMany>,
+        /// The node that the failure accuses, as in `n1`. A list allows several.
+        "node" nodes: Option<WithSpan<OneOrMany>>,
+        /// A text within one of the programs' lines that the failure shows.
+        "output" output: Option<WithSpan<String>>,
+        /// A kind of fault that has struck in the run.
+        "fault" fault: Option<ValidatedName<Faults>>,
+        /// A loss of data that the failure shows.
+        "loss" loss: Option<KnownLoss>,
+        /// The row in which it is accepted, or a list of rows. By default all.
+        "row" rows: Option<WithSpan<OneOrMany>>,
+    }
+
+    /// A loss of data on a command's disk.
+    KnownLoss {
+        /// Why the data was not durable, as in `no-sync` or `failed-sync`.
+        "cause" cause: Option<ValidatedName<LossCauses>>,
+        /// The end of the file's path.
+        "path" path: Option<String>,
+        /// The offset of the lost write, in bytes.
+        "offset" offset: Option<u64>,
+        /// Whether the data held a value whose write was acknowledged.
+        "acknowledged" is_acknowledged: Option<bool>,
+    }
+}
+
+const LOSS_CAUSES: [(&str, LossCause); 6] = [
+    ("no-write", LossCause::NoWrite),
+    ("no-sync", LossCause::NoSync),
+    ("unfinished-sync", LossCause::UnfinishedSync),
+    ("failed-sync", LossCause::FailedSync),
+    ("unsynced-creation", LossCause::UnsyncedCreation),
+    ("unsynced-removal", LossCause::UnsyncedRemoval),
+];
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct LossCauses;
+
+impl NameSet for LossCauses {
+    const WHAT: &'static str = "cause";
+
+    fn known() -> Vec<&'static str> {
+        LOSS_CAUSES.map(|(name, _)| name).into()
+    }
+}
+
+/// A finding that a scenario accepts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct KnownFinding {
+    /// Its name, which is unique in the scenario.
+    pub name: String,
+    /// Why it is accepted.
+    pub reason: String,
+    signatures: Vec<String>,
+    nodes: Option<BTreeSet<NodeId>>,
+    output: Option<String>,
+    fault: Option<String>,
+    loss: Option<LossPattern>,
+}
+
+impl KnownFinding {
+    /// The first of `known` that fits the violation of a run.
+    pub fn of_run<'a>(known: &'a [Self], run: &RunResult) -> Option<&'a Self> {
+        let violation = run.ending.violation()?;
+        known.iter().find(|it| it.matches(&violation.signature, &violation.subjects, &run.report.fired))
+    }
+
+    /// Whether it fits a violation. `fired` has the faults of that run.
+    pub fn matches(&self, signature: &str, subjects: &Subjects, fired: &[Fired]) -> bool {
+        let Subjects { nodes: accused, output, losses, .. } = subjects;
+        let mut actions = fired.iter().filter_map(|fired| fired.action.as_ref());
+        self.signatures.iter().any(|start| starts_with_parts(signature, start))
+            && self.nodes.as_ref().is_none_or(|nodes| !accused.is_empty() && accused.is_subset(nodes))
+            && self.output.as_ref().is_none_or(|text| output.iter().any(|line| line.contains(text)))
+            && self.fault.as_ref().is_none_or(|kind| actions.any(|action| action.kind.info().name == kind))
+            && self.loss.as_ref().is_none_or(|pattern| losses.iter().any(|loss| pattern.matches(loss)))
+    }
+}
+
+/// Only whole parts count, so that `node-stopped/1` does not accept `node-stopped/134`.
+fn starts_with_parts(signature: &str, start: &str) -> bool {
+    signature.strip_prefix(start).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+}
+
+/// The demands on a [`DataLoss`]. `None` demands nothing.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+struct LossPattern {
+    cause: Option<LossCause>,
+    path: Option<String>,
+    offset: Option<u64>,
+    is_acknowledged: Option<bool>,
+}
+
+impl LossPattern {
+    fn of(given: &KnownLoss) -> Self {
+        let named = given.cause.and_then(|cause| LOSS_CAUSES.iter().find(|(name, _)| *name == cause.text));
+        Self {
+            cause: named.map(|(_, cause)| *cause),
+            path: given.path.clone(),
+            offset: given.offset,
+            is_acknowledged: given.is_acknowledged,
+        }
+    }
+
+    fn matches(&self, loss: &DataLoss) -> bool {
+        self.cause.is_none_or(|cause| cause == loss.cause)
+            && self.path.as_ref().is_none_or(|end| loss.path.as_ref().is_some_and(|path| path.ends_with(end)))
+            && self.offset.is_none_or(|offset| Some(offset) == loss.offset)
+            && self.is_acknowledged.is_none_or(|is_acknowledged| is_acknowledged == loss.is_acknowledged)
+    }
+}
+
+/// Checks all tables `[[known]]` of a file, and returns the findings of one row.
+pub(super) fn read(file: &File, row: Option<&str>, problems: &mut ProblemList) -> Vec<KnownFinding> {
+    let given_names = file.known.iter().map(|it| it.value.name.as_ref().map(|name| name.value.as_str()));
+    let names = numbered(given_names.map(|name| (name, "known")));
+    let mut findings = Vec::new();
+    for (index, WithSpan { value: given, span }) in file.known.iter().enumerate() {
+        let name = &names[index];
+        if names[..index].contains(name) {
+            problems.add::<()>(span.clone(), format!("another known finding is named `{name}` too"));
+        }
+        refuse_empty_values(given, problems);
+        let finding = KnownFinding {
+            name: name.clone(),
+            reason: Vec::from_iter(given.reason.value.split_whitespace()).join(" "),
+            signatures: given.signatures.value.0.iter().map(|it| it.value.clone()).collect(),
+            nodes: given.nodes.as_ref().map(|names| read_nodes(&names.value, problems)),
+            output: given.output.as_ref().map(|it| it.value.clone()),
+            fault: given.fault.map(|kind| kind.text.to_owned()),
+            loss: given.loss.as_ref().map(LossPattern::of),
+        };
+        if let Some(WithSpan { value: OneOrMany(rows), .. }) = &given.rows {
+            refuse_unknown_rows(file, rows, problems);
+            if rows.iter().all(|it| Some(it.value.as_str()) != row) {
+                continue;
+            }
+        }
+        findings.push(finding);
+    }
+    findings
+}
+
+fn refuse_empty_values(given: &Known, problems: &mut ProblemList) {
+    let mut texts = vec![(&given.reason, "say why this finding is accepted")];
+    texts.extend(given.name.iter().map(|it| (it, "give a name, or leave the key out")));
+    texts.extend(given.signatures.value.0.iter().map(|it| (it, "copy the signature from a sweep's finding")));
+    texts.extend(given.output.iter().map(|it| (it, "it would match any line; quote the program's error")));
+    for (text, help) in texts {
+        if text.value.trim().is_empty() {
+            problems.add_with_help::<()>(text.span.clone(), "the text is empty", help);
+        }
+    }
+    for list in given.nodes.iter().chain(&given.rows).chain([&given.signatures]) {
+        if list.value.0.is_empty() {
+            problems.add::<()>(list.span.clone(), "the list is empty, so no failure can match");
+        }
+    }
+}
+
+fn refuse_unknown_rows(file: &File, rows: &[WithSpan<String>], problems: &mut ProblemList) {
+    let names = Vec::from_iter(file.rows.iter().map(|row| row.name.value.as_str()));
+    for WithSpan { value: name, span } in rows {
+        if !names.contains(&name.as_str()) {
+            let help = suggest(name, names.iter().copied());
+            problems.add_with_help::<()>(span.clone(), format!("no row is named `{name}`"), help);
+        }
+    }
+}
+
+/// A node may lie beyond the cluster, because a row or an override can make the cluster smaller.
+fn read_nodes(names: &OneOrMany, problems: &mut ProblemList) -> BTreeSet<NodeId> {
+    let read = |WithSpan { value: name, span }: &WithSpan<String>| match name
+        .strip_prefix('n')
+        .and_then(|number| number.parse::<u16>().ok())
+    {
+        Some(number @ 1..) => Some(NodeId(number)),
+        _ => {
+            let help = "nodes are called n1, n2 and so on";
+            problems.add_with_help(span.clone(), format!("there is no node `{name}`"), help)
+        }
+    };
+    names.0.iter().filter_map(read).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::scenario::Scenario;
+
+    #[test]
+    fn loss_must_fit_every_key_of_its_pattern() {
+        let loss = json!({
+            "node": 1, "at": contract::Time::ZERO, "cause": "no-sync",
+            "path": "/data/store.db", "offset": 0, "is_acknowledged": true,
+        });
+        let subjects = Subjects::deserialize(json!({ "losses": [loss] })).expect("the subjects should parse");
+        let matches = |keys: &str| {
+            let text = format!("name = 'a'\n[[known]]\nreason = 'r'\nsignature = 's'\nloss = {{ {keys} }}");
+            let scenario = Scenario::parse("a.toml", &text, &[]).expect("the scenario should parse");
+            scenario.known_findings()[0].matches("s", &subjects, &[])
+        };
+        assert!(matches("cause = 'no-sync', path = '/store.db', offset = 0, acknowledged = true"));
+        for other in ["cause = 'failed-sync'", "path = '/store'", "offset = 512", "acknowledged = false"] {
+            assert!(!matches(other), "{other}");
+        }
+    }
+}
