@@ -1,8 +1,10 @@
 //! The checks before a run of commands, and the notes after it.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+use std::{fs, io};
 
-use clap::Args;
+use clap::{Args, ValueHint};
 use testbed::commands::{examine_host, missing_program};
 use testbed::fingerprint::Fingerprints;
 use testbed::replay::{ReplayError, ReplayFile, SavedRun};
@@ -11,43 +13,67 @@ use testbed::spec::CommandSpec;
 use testbed::{RunSpec, Seed};
 
 use crate::file_kind::FileKind;
-use crate::problem::Problem;
+use crate::problem::{Problem, warn};
 use crate::text::one_line;
+use crate::wrap::wrapped;
 
 /// How many differences of fingerprints are printed.
 const DIFFERENCES_MAX: usize = 10;
 
-#[derive(Clone, Copy, Debug, Default, Args)]
+#[derive(Clone, Debug, Default, Args)]
 pub(crate) struct CommandPermission {
     /// Run the commands that a replay holds; they run with your rights
     #[arg(long)]
     allow_commands: bool,
+    /// Take the files of a replay's commands from this folder; by default the scenario's, found relative to the replay
+    #[arg(long, value_name = "DIR", value_parser = existing_folder, value_hint = ValueHint::DirPath)]
+    pub(crate) folder: Option<PathBuf>,
+}
+
+fn existing_folder(text: &str) -> io::Result<PathBuf> {
+    let path = fs::canonicalize(text)?;
+    if path.is_dir() { Ok(path) } else { Err(io::ErrorKind::NotADirectory.into()) }
 }
 
 impl CommandPermission {
     /// Reads a replay. One with commands needs the permission, and a machine that can run them.
-    pub(crate) fn load(self, path: &Path) -> Result<ReplayFile, Problem> {
-        let file = ReplayFile::load_with_commands(path).map_err(|error| {
+    pub(crate) fn load(&self, path: &Path) -> Result<ReplayFile, Problem> {
+        let mut file = ReplayFile::load_with_commands(path).map_err(|error| {
             Problem::of_wrong_kind(path, FileKind::Replay).unwrap_or_else(|| error.into())
         })?;
-        let ReplayFile::Run(replay) = &file else { return Ok(file) };
+        let ReplayFile::Run(replay) = &mut file else { return Ok(file) };
+        if let Some(folder) = &self.folder {
+            replay.set_folder(folder);
+        }
         let all = replay.commands();
         if !all.is_empty() && !self.allow_commands {
             let what =
                 format!("{} would run these commands:\n{}", path.display(), listing(&all, &replay.spec));
             return Err(Problem::refused(what, "if you trust them, add --allow-commands"));
         }
+        check_folder(path, replay)?;
         require(&replay.spec)?;
         Ok(file)
     }
 
     /// Like [`CommandPermission::load`], for a command that cannot use a counterexample.
-    pub(crate) fn load_run(self, path: &Path) -> Result<SavedRun, Problem> {
+    pub(crate) fn load_run(&self, path: &Path) -> Result<SavedRun, Problem> {
         match self.load(path)? {
             ReplayFile::Run(replay) => Ok(*replay),
             _ => Err(ReplayError::NotARun { path: path.display().to_string() }.into()),
         }
     }
+}
+
+/// Warns of a replay that may run another project's code, and refuses one whose code is gone.
+fn check_folder(path: &Path, replay: &SavedRun) -> Result<(), Problem> {
+    let Some(folder) = replay.folder().filter(|_| replay.is_stray()) else { return Ok(()) };
+    let what = one_line(&format!("{} runs the files in {}", path.display(), folder.display()));
+    if !folder.is_dir() {
+        return Err(Problem::refused(what + ", which is gone", "name the scenario's folder with --folder"));
+    }
+    warn(&what, "to run those of another folder, name it with --folder");
+    Ok(())
 }
 
 /// The commands, and all else that decides what they do.
@@ -92,12 +118,18 @@ pub(crate) fn require_of(scenario: &testbed::scenario::Scenario) -> Result<(), P
     if scenario.commands().is_some() { require(&scenario.spec(Seed(0), None)?) } else { Ok(()) }
 }
 
-/// The line about the system calls that failed with `ENOSYS`.
+/// The lines about the system calls that failed with `ENOSYS`, and about all else that guests have missed.
 pub(crate) fn unsupported_note(guests: Option<&GuestReport>) -> String {
-    let calls = guests.map(|guests| Vec::from_iter(guests.unsupported_calls.iter().cloned()).join(", "));
-    calls
-        .filter(|calls| !calls.is_empty())
-        .map_or(String::new(), |calls| format!("unsupported {calls}: each failed with ENOSYS\n"))
+    let Some(GuestReport { unsupported_calls, gaps, .. }) = guests else { return String::new() };
+    let listed = |names: &BTreeSet<String>| one_line(&Vec::from_iter(names.iter().cloned()).join(", "));
+    let mut text = String::new();
+    if !unsupported_calls.is_empty() {
+        text += &format!("unsupported {}: each failed with ENOSYS\n", listed(unsupported_calls));
+    }
+    if !gaps.is_empty() {
+        text += &(wrapped("not offered ", &listed(gaps)) + "\n");
+    }
+    text
 }
 
 /// The lines about fingerprints that differ from those of a replay.

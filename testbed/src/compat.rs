@@ -218,6 +218,8 @@ impl From<Replay> for SavedRun {
             fired,
             trail,
             fingerprints: None,
+            relative_folder: None,
+            is_stray: false,
             subjects: Subjects::default(),
         }
     }

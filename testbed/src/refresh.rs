@@ -10,15 +10,15 @@ use std::time::Duration;
 
 use contract::{Bugs, Seed, Time};
 use rand::Rng;
-use run::{RunContext, RunSpec, panics};
+use run::{RunContext, RunResult, RunSpec, panics};
 use serde::Serialize;
 use sim::rng::{Keys, Purpose};
 
 use crate::registry::run_spec;
 use crate::replay::SavedRun;
-use crate::report::{FindingKind, Report, Verdict};
-use crate::scenario::Scenario;
-use crate::shrink::{Effort, Workers, shrink_spec};
+use crate::report::{FindingKind, Verdict};
+use crate::scenario::{KnownFinding, Scenario};
+use crate::shrink::{Effort, Workers, shrink_spec_apart};
 
 /// The events that each distance gets in the first round.
 const FIRST_ROUND_EVENTS: u64 = 200_000;
@@ -76,20 +76,22 @@ pub fn refresh(
     workers: &dyn Workers,
     proceed: &mut dyn FnMut(u64) -> bool,
 ) -> Refresh {
+    let scenario = saved.scenario.parse().ok();
+    let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
     let now = run(&saved.spec);
-    let is_same = has_saved_verdict(saved, &saved.spec, &now);
+    let is_same = has_saved_verdict(saved, known, &saved.spec, &now);
     // Almost any run would match a verdict that is no violation.
     if is_same || !matches!(saved.verdict, Verdict::Violation(_)) {
         return Refresh { found: is_same.then(|| (saved.spec.clone(), Distance::Same)), runs: 1 };
     }
-    let scenario = saved.scenario.parse().ok();
-    let mut search = NearbySearch { saved, scenario, workers, runs: 1, events: 0 };
+    let mut search = NearbySearch { saved, scenario: scenario.as_ref(), known, workers, runs: 1, events: 0 };
     let found = search.find(effort, proceed).map(|(spec, distance, events)| {
-        if events <= GROWTH_MAX * now.world.events {
+        if events <= GROWTH_MAX * now.report.world.events {
             return (spec, distance);
         }
         let effort = Effort { runs: effort.runs / SHRINK_DIVISOR, events: effort.events / SHRINK_DIVISOR };
-        let shrunk = shrink_spec(&spec, effort, workers, |progress| proceed(search.runs + progress.runs));
+        let shrunk =
+            shrink_spec_apart(&spec, known, effort, workers, |progress| proceed(search.runs + progress.runs));
         let shrunk = shrunk.expect("a run that has just failed must fail again");
         search.runs += shrunk.runs;
         (shrunk.spec, distance)
@@ -100,7 +102,8 @@ pub fn refresh(
 struct NearbySearch<'a> {
     saved: &'a SavedRun,
     /// `None` if this version cannot parse the saved text.
-    scenario: Option<Scenario>,
+    scenario: Option<&'a Scenario>,
+    known: &'a [KnownFinding],
     workers: &'a dyn Workers,
     runs: u64,
     events: u64,
@@ -138,10 +141,11 @@ impl NearbySearch<'_> {
 
     fn try_all(&mut self, specs: Vec<RunSpec>) -> Option<(RunSpec, u64)> {
         let (saved, outcomes) = (self.saved, [const { OnceLock::new() }; BATCH]);
+        let known = self.known;
         self.workers.until(specs.len(), &|index| {
-            let report = run(&specs[index]);
-            let matches = has_saved_verdict(saved, &specs[index], &report);
-            outcomes[index].get_or_init(|| (matches, report.world.events)).0
+            let result = run(&specs[index]);
+            let matches = has_saved_verdict(saved, known, &specs[index], &result);
+            outcomes[index].get_or_init(|| (matches, result.report.world.events)).0
         });
         for (spec, outcome) in specs.into_iter().zip(outcomes) {
             let (matches, events) =
@@ -160,7 +164,12 @@ impl NearbySearch<'_> {
         let rng = &mut Keys::new(spec.seed).stream(Purpose::new("refresh"), number);
         let seed = Seed(rng.random::<u32>().into());
         if distance == Distance::Scenario {
-            return self.scenario.as_ref()?.spec(seed, spec.bugs.0).ok();
+            let mut drawn = self.scenario?.spec(seed, spec.bugs.0).ok()?;
+            // The scenario takes its folder from the working folder, which may be any.
+            if let (Some(commands), Some(folder)) = (&mut drawn.system.commands, self.saved.folder()) {
+                commands.folder = folder.to_owned();
+            }
+            return Some(drawn);
         }
         spec.world.seed = seed;
         if distance == Distance::World {
@@ -185,19 +194,24 @@ impl NearbySearch<'_> {
     }
 }
 
-fn run(spec: &RunSpec) -> Report {
-    run_spec(spec, RunContext::default()).report
+fn run(spec: &RunSpec) -> RunResult {
+    run_spec(spec, RunContext::default())
 }
 
 /// Whether a run has the saved verdict for the saved reason. With a planted bug, it must pass without that bug.
-fn has_saved_verdict(saved: &SavedRun, spec: &RunSpec, report: &Report) -> bool {
+fn has_saved_verdict(saved: &SavedRun, known: &[KnownFinding], spec: &RunSpec, result: &RunResult) -> bool {
+    // A known finding may have the signature of another one.
+    if KnownFinding::of_run(known, result) != known.iter().find(|finding| saved.shows(finding)) {
+        return false;
+    }
+    let report = &result.report;
     // An assertion that has moved to another file is still the same one.
     let is_same_assertion =
         assertion(&saved.verdict).is_some_and(|it| Some(it) == assertion(&report.verdict));
     let needs_its_bug = || {
         let mut healthy = spec.clone();
         healthy.bugs = Bugs::NONE;
-        !matches!(run(&healthy).verdict, Verdict::Violation(_))
+        !matches!(run(&healthy).report.verdict, Verdict::Violation(_))
     };
     (saved.fails_alike(report) || is_same_assertion) && (spec.bugs == Bugs::NONE || needs_its_bug())
 }

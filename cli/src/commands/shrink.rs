@@ -8,9 +8,9 @@ use std::time::Duration;
 use serde_json::json;
 use testbed::RunSpec;
 use testbed::Seed;
-use testbed::scenario::Source;
+use testbed::scenario::{Scenario, Source};
 use testbed::show::run_chapter;
-use testbed::shrink::{Effort, Progress, ShrunkRun, Size, shrink_spec};
+use testbed::shrink::{Effort, Progress, ShrunkRun, Size, shrink_spec_apart};
 
 use super::{record, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
@@ -45,7 +45,10 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
         line.show(format!("{}, down to {}", counted(progress.runs, "run"), size(&progress.size)));
         !stop.load(Ordering::Relaxed)
     };
-    let shrunk = shrink_spec(&spec, Effort::default(), &ThreadPool::of(args.jobs), proceed);
+    // This version may be unable to parse the scenario of an old replay.
+    let scenario = source.parse().ok();
+    let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
+    let shrunk = shrink_spec_apart(&spec, known, Effort::default(), &ThreadPool::of(args.jobs), proceed);
     drop(line);
     let out = Terminal::people(args.json);
     let shrunk = match shrunk {
@@ -74,6 +77,9 @@ fn load(args: &ShrinkArgs) -> Result<(Source, RunSpec), Problem> {
     if is_replay(&args.target) {
         let replay = args.commands.load_run(&args.target)?;
         return Ok((replay.scenario, replay.spec));
+    }
+    if args.commands.folder.is_some() {
+        return Err(Problem::refused("a scenario runs the files of its own folder", "leave out --folder"));
     }
     let scenario = scenarios::load_row(&args.target, &args.changes.set, args.changes.row.as_deref())?;
     reject_unreachable_bug(args.changes.bug, iter::once(&scenario))?;

@@ -1,5 +1,7 @@
 //! Replays: failed runs, saved so that they can be reproduced. `docs/formats.md` describes the files.
 
+mod folder;
+
 use std::path::Path;
 
 use checker::formats::text;
@@ -19,7 +21,7 @@ use crate::limits;
 use crate::plan::{self, Branch};
 use crate::registry::{self, Named};
 use crate::report::{FindingKind, Fired, Report, Subjects, Verdict};
-use crate::scenario::Source;
+use crate::scenario::{KnownFinding, Source};
 use crate::trail::{Recorder, Trail};
 
 pub use crate::compat::{Replay, Saved};
@@ -52,6 +54,11 @@ pub struct SavedRun {
     /// The host, if the run has commands.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fingerprints: Option<Fingerprints>,
+    /// The folder of the commands, relative to the file. It is set only while the file is written or read.
+    #[serde(rename = "folder", default, skip_serializing_if = "Option::is_none")]
+    pub(crate) relative_folder: Option<String>,
+    #[serde(skip)]
+    pub(crate) is_stray: bool,
 }
 
 impl SavedRun {
@@ -69,6 +76,8 @@ impl SavedRun {
             fired,
             trail,
             fingerprints: None,
+            relative_folder: None,
+            is_stray: false,
             subjects: Subjects::default(),
         }
     }
@@ -87,6 +96,12 @@ impl SavedRun {
     pub fn commands(&self) -> Vec<CommandSpec> {
         let of_scenario = self.scenario.parse().ok().and_then(|scenario| scenario.commands().cloned());
         self.spec.system.commands.as_deref().cloned().into_iter().chain(of_scenario).collect()
+    }
+
+    /// Whether its violation fits a known finding.
+    pub fn shows(&self, known: &KnownFinding) -> bool {
+        let Verdict::Violation(finding) = &self.verdict else { return false };
+        known.matches(&finding.signature, &self.subjects, &self.fired)
     }
 
     /// Whether a report has the saved digest and verdict.
@@ -121,7 +136,8 @@ impl SavedRun {
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), ReplayError> {
-        save_json(self, path)
+        let relative_folder = self.folder_relative_to(path);
+        save_json(&Self { relative_folder, is_stray: false, ..self.clone() }, path)
     }
 
     /// Refuses a run that this version cannot carry out. `path` and `text` are those of its file.
@@ -272,7 +288,7 @@ impl ReplayFile {
         let not_a_replay = |error| with_nesting_limit(refuse(&name, &error));
         // Read only the header first: the format version determines how to parse the rest of the file.
         let Header { format, seedbed, kind } = serde_json::from_str(&text).map_err(not_a_replay)?;
-        let run: SavedRun = match (kind, format) {
+        let mut run: SavedRun = match (kind, format) {
             (Kind::Run, SPEC_FORMAT) => serde_json::from_str(&text).map_err(not_a_replay)?,
             (Kind::Run, FORMAT) => serde_json::from_str::<Replay>(&text).map_err(not_a_replay)?.into(),
             #[cfg(feature = "explore")]
@@ -283,6 +299,7 @@ impl ReplayFile {
             (Kind::Exploration, FORMAT) => return Err(ReplayError::NotARun { path: name }),
             (_, found) => return Err(ReplayError::OtherFormat { path: name, found, seedbed }),
         };
+        run.locate_folder(path);
         Ok(Self::Run(Box::new(run.validate(&name, &text)?)))
     }
 }
