@@ -12,8 +12,8 @@ use testbed::replay::SavedRun;
 use testbed::report::Finding;
 use testbed::scenario::{Scenario, Seeds, Source};
 use testbed::show::{self, Logging};
-use testbed::shrink::{Effort, Shared, ShrunkRun, Workers, shrink_spec};
-use testbed::sweep::{Sweep, Tally, Work};
+use testbed::shrink::{Effort, Shared, ShrunkRun, Workers, shrink_spec_apart};
+use testbed::sweep::{Caveat, Sweep, Tally, Work};
 use testbed::timeline::Keep;
 use testbed::view::page;
 use testbed::{RunContext, Seed, Verdict, registry, run_spec};
@@ -247,7 +247,11 @@ impl Trial {
         let work = Work::new(vec![scenario.clone()], Seeds::range(self.seeds.start, self.seeds.end));
         let mut sweep = Sweep::new(&work);
         let failure = sweep.run_until_failure(&ThreadPerCorePool).unwrap_or_else(|error| panic!("{error}"));
-        let Some(record) = failure else { return sweep.total() };
+        let Some(record) = failure else {
+            let shows_nothing = sweep.caveats_of(&sweep.scenarios[0]).contains(&Caveat::OnlyKnownFindings);
+            assert!(!shows_nothing, "no run passed, and known findings may hide others");
+            return sweep.total();
+        };
         let seed = record.seed();
         if let Some(difference) = sweep.difference() {
             panic!(
@@ -263,8 +267,14 @@ impl Trial {
         let source = scenario.source().clone();
         let spec = scenario.spec(seed, None).expect("rebuilding the run of the failed seed should succeed");
         let shrunk = (!self.shrink_for.is_zero()).then(|| {
-            shrink_spec(&spec, Effort::default(), &ThreadPerCorePool, until(self.shrink_for))
-                .expect("the failing seed should fail again when it is shrunk")
+            shrink_spec_apart(
+                &spec,
+                scenario.known_findings(),
+                Effort::default(),
+                &ThreadPerCorePool,
+                until(self.shrink_for),
+            )
+            .expect("the failing seed should fail again when it is shrunk")
         });
         let mut text = format!("seed {seed} fails\n{}", reason(finding));
         let spec = match shrunk {

@@ -203,13 +203,13 @@ impl HuntResults {
         is_full.then_some(End::Failures).or((args.runs == Some(self.runs)).then_some(End::Done))
     }
 
-    /// A trial's finding, unless the scenario already has one with the same signature.
+    /// A trial's finding, unless it is known, or the scenario already has one with the same signature.
     fn new_finding<'a>(&self, hunt: &Hunt<'_>, trial: &'a Trial) -> Option<&'a Finding> {
         let Verdict::Violation(finding) = &trial.verdict else { return None };
         let is_same = |it: &HuntFinding| {
             it.finding.signature == finding.signature && it.scenario == hunt.scenario().name()
         };
-        (!self.found.iter().any(is_same)).then_some(finding)
+        (trial.known_finding.is_none() && !self.found.iter().any(is_same)).then_some(finding)
     }
 
     fn add(

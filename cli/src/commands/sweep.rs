@@ -38,6 +38,9 @@ use crate::version::VERSION;
 use args::{MAX_FAILURES, OutputArgs, SweepArgs, flag, option};
 use progress::{ProgressReporter, RunCounts};
 
+/// Why a sweep or a hunt with nothing but known findings is inconclusive.
+pub(super) const ONLY_KNOWN_FINDINGS: &str = "no run passed, and known findings may hide others";
+
 /// A sweep that has ended, with the facts that only the command knows.
 pub(super) struct SweepReport<'a> {
     pub(super) sweep: Sweep<'a>,

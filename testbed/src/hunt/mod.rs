@@ -18,6 +18,7 @@ mod budget;
 mod burst;
 mod corpus;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -39,7 +40,7 @@ use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_spec_within;
 use crate::report::Verdict;
-use crate::scenario::{Scenario, ScenarioError};
+use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::usual::{self, Shift, UsualTally};
 
 /// Rounds start small, so that the search learns early. They grow, so that many workers have work.
@@ -72,6 +73,10 @@ pub struct Hunt<'a> {
     /// The length of each trial of the current round.
     lengths: Vec<TrialLength>,
     usual: UsualTally,
+    /// The number of trials that passed.
+    passed: u64,
+    /// The number of trials with each known finding, by its name.
+    known_findings: BTreeMap<String, u64>,
     digest: Digest,
 }
 
@@ -80,6 +85,8 @@ pub struct Hunt<'a> {
 pub struct Trial {
     /// The run's verdict. A run that reached a limit of the machine is inconclusive.
     pub verdict: Verdict,
+    /// The name of the scenario's known finding that the violation fits.
+    pub known_finding: Option<String>,
     /// The run's digest.
     pub digest: Digest,
     /// Whether this run, or an earlier one of its process, reached the planted bug.
@@ -102,7 +109,20 @@ impl<'a> Hunt<'a> {
         let (corpus, mut budget, usual) =
             (StateCorpus::default(), TrialBudget::default(), UsualTally::default());
         let (keys, lengths) = (Keys::new(seed), budget.next_round(ROUND.start));
-        Self { scenario, bug, keys, corpus, trials: 0, events: 0, budget, lengths, usual, digest: Digest(0) }
+        Self {
+            scenario,
+            bug,
+            keys,
+            corpus,
+            trials: 0,
+            events: 0,
+            budget,
+            lengths,
+            usual,
+            passed: 0,
+            known_findings: BTreeMap::new(),
+            digest: Digest(0),
+        }
     }
 
     /// The numbers of the current round's trials.
@@ -127,6 +147,7 @@ impl<'a> Hunt<'a> {
         let (verdict, length, (rare, usual)) = (Verdict::Ok, self.length_of(number), Default::default());
         let mut trial = Trial {
             verdict,
+            known_finding: None,
             digest: Digest(0),
             met_bug: false,
             events: 0,
@@ -177,7 +198,10 @@ impl<'a> Hunt<'a> {
         } else if matches!(report.verdict, Verdict::Violation(_)) {
             // This run collected coverage, so it may have stopped early. A replay never collects coverage. Run again
             // without coverage to get the verdict that a replay will give.
-            report = run_spec_within(spec, RunContext::default(), exceeded)?.report;
+            let run = run_spec_within(spec, RunContext::default(), exceeded)?;
+            let known = KnownFinding::of_run(self.scenario.known_findings(), &run);
+            trial.known_finding = known.map(|finding| finding.name.clone());
+            report = run.report;
         }
         (trial.verdict, trial.digest, trial.events) = (report.verdict, report.digest, report.world.events);
         Ok(())
@@ -190,6 +214,10 @@ impl<'a> Hunt<'a> {
             self.events += trial.events;
             self.digest.0 = self.digest.0.wrapping_add(trial.digest.0);
             self.usual.add(&trial.usual);
+            self.passed += u64::from(trial.verdict == Verdict::Ok);
+            if let Some(name) = trial.known_finding {
+                *self.known_findings.entry(name).or_default() += 1;
+            }
             trial.origin.into_iter().for_each(|state| self.corpus.tried(state));
             let known = self.corpus.len();
             trial.gains.into_iter().for_each(|(trunk, visits)| self.corpus.add(trunk, &visits));
@@ -207,6 +235,17 @@ impl<'a> Hunt<'a> {
     /// The scenario's [usual claims](Scenario::usual) that have held in clearly fewer of the whole runs.
     pub fn shifts(&self) -> impl Iterator<Item = Shift> {
         self.usual.shifts(self.scenario.usual())
+    }
+
+    /// The scenario's known findings, each with the number of its trials.
+    pub fn known_findings(&self) -> impl Iterator<Item = (&KnownFinding, u64)> {
+        let all = self.scenario.known_findings().iter();
+        all.map(|finding| (finding, self.known_findings.get(&finding.name).copied().unwrap_or(0)))
+    }
+
+    /// Whether some trials have a known finding, and none passed.
+    pub fn has_only_known_findings(&self) -> bool {
+        self.passed == 0 && !self.known_findings.is_empty()
     }
 
     /// The scenario.

@@ -4,6 +4,7 @@ use contract::{Bug, Seed};
 
 use super::{End, ScenarioTotals, Sweep};
 use crate::plan::Sometimes;
+use crate::report::RunWarning;
 use crate::usual::Shift;
 
 /// What a sweep has shown. A later variant overrides an earlier one.
@@ -69,6 +70,10 @@ pub enum Caveat {
         /// See [`Work::require_sometimes`](super::Work::require_sometimes).
         is_required: bool,
     },
+    /// Some runs have a known finding, and none passed. A finding ends its run, so the sweep has shown nothing else.
+    OnlyKnownFindings,
+    /// Every run that passed has this warning.
+    Warning(RunWarning),
 }
 
 impl Caveat {
@@ -77,11 +82,13 @@ impl Caveat {
         match self {
             Self::BugNotReached(_)
             | Self::UnsupportedCalls(_)
+            | Self::Warning(_)
             | Self::SituationNotReached { is_required: false, .. } => Conclusion::Holds,
             Self::NoRun
             | Self::Unfinished { .. }
             | Self::Inconclusive { .. }
             | Self::NoOperationAnswered
+            | Self::OnlyKnownFindings
             | Self::SituationNotReached { is_required: true, .. } => Conclusion::Inconclusive,
             Self::ShardConflict(_) | Self::Unstable(_) => Conclusion::NotDeterministic,
             Self::Shifted(_) => Conclusion::Violation,
@@ -125,6 +132,10 @@ impl Sweep<'_> {
             caveats.push(Caveat::Inconclusive { runs, seeds });
         }
         caveats.extend(totals.is_unanswered().then_some(Caveat::NoOperationAnswered));
+        if totals.runs_with_known_findings() > 0 && tally.ok == 0 && tally.findings.is_empty() {
+            caveats.push(Caveat::OnlyKnownFindings);
+        }
+        caveats.extend(totals.warnings.iter().flatten().cloned().map(Caveat::Warning));
         let calls = Vec::from_iter(totals.unsupported_calls.iter().cloned());
         caveats.extend((!calls.is_empty()).then_some(Caveat::UnsupportedCalls(calls)));
         caveats.extend(totals.shifts().map(Caveat::Shifted));

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{RunRecord, Work};
 use crate::replay::SavedRun;
-use crate::scenario::Source;
+use crate::scenario::{KnownFinding, Source};
 use crate::spec::RunSpec;
 
 /// The environment variable that makes a process such a child.
@@ -23,10 +23,17 @@ const CHILD: &str = "SEEDBED_ISOLATED_RUN";
 #[derive(Serialize, Deserialize)]
 struct Request {
     spec: RunSpec,
-    /// With a source, the answer is a replay. Otherwise it is a run record.
-    source: Option<Source>,
+    question: Question,
     timeout: Option<Duration>,
     memory: Option<u64>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(super) enum Question {
+    /// Asks for the run record, given the scenario's known findings.
+    Record(Vec<KnownFinding>),
+    /// Asks for a replay.
+    Replay(Source),
 }
 
 /// The programs may print too. The field's name tells the answer from their lines.
@@ -45,11 +52,20 @@ pub fn is_child() -> bool {
 /// # Errors
 /// If the request cannot be read, or the answer cannot be printed.
 pub fn serve(limits: fn(Option<Duration>, Option<u64>) -> Box<Ask<'static>>) -> io::Result<()> {
-    let Request { spec, source, timeout, memory } = serde_json::from_str(&io::read_to_string(io::stdin())?)?;
-    let line = match source {
-        Some(source) => serde_json::to_string(&Answer { seedbed_answer: SavedRun::record(source, spec) }),
-        None => serde_json::to_string(&Answer {
-            seedbed_answer: RunRecord::once(&spec, &[], Default::default(), &mut limits(timeout, memory)),
+    let Request { spec, question, timeout, memory } =
+        serde_json::from_str(&io::read_to_string(io::stdin())?)?;
+    let line = match question {
+        Question::Replay(source) => {
+            serde_json::to_string(&Answer { seedbed_answer: SavedRun::record(source, spec) })
+        }
+        Question::Record(known) => serde_json::to_string(&Answer {
+            seedbed_answer: RunRecord::once(
+                &spec,
+                &[],
+                &known,
+                Default::default(),
+                &mut limits(timeout, memory),
+            ),
         }),
     };
     writeln!(io::stdout(), "\n{}", line?)
@@ -60,16 +76,11 @@ impl Work {
     pub(super) fn ask_child<T: DeserializeOwned>(
         &self,
         spec: &RunSpec,
-        source: Option<&Source>,
+        question: Question,
     ) -> Option<Result<T, String>> {
         // Commands start anew in each run anyway.
         let (program, arguments) = self.isolation.split_first().filter(|_| spec.system.commands.is_none())?;
-        let request = Request {
-            spec: spec.clone(),
-            source: source.cloned(),
-            timeout: self.timeout,
-            memory: self.memory,
-        };
+        let request = Request { spec: spec.clone(), question, timeout: self.timeout, memory: self.memory };
         Some(ask(program, arguments, &request).map_err(|error| error.to_string()))
     }
 }

@@ -29,7 +29,9 @@ pub use caveat::{Caveat, Conclusion};
 pub use record::{RunRecord, summary_evidence};
 pub use select::{Selection, SelectionError};
 pub use tally::{Count, Group, Outcome, Tally};
-pub use totals::{End, FindingDetails, SavedReplays, ScenarioTotals, Sweep, SweepFinding, UnsavedReplay};
+pub use totals::{
+    End, FindingDetails, KnownRuns, SavedReplays, ScenarioTotals, Sweep, SweepFinding, UnsavedReplay,
+};
 pub use work::{Task, Work};
 
 #[cfg(test)]

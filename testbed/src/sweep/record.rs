@@ -7,10 +7,11 @@ use run::limit::{Ask, Exceeded};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
+use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
-use crate::report::{Finding, FindingKind, Report, SITUATIONS, Verdict, lasting};
-use crate::scenario::ScenarioError;
+use crate::report::{Finding, FindingKind, Report, RunWarning, SITUATIONS, Verdict, lasting};
+use crate::scenario::{KnownFinding, ScenarioError};
 use crate::twice;
 use crate::usual::{self, UsualClaim};
 use crate::{RunContext, RunResult, RunSpec};
@@ -36,7 +37,16 @@ pub struct RunRecord {
     #[serde(skip_serializing_if = "is_default")]
     own: BTreeMap<String, u64>,
     #[serde(skip_serializing_if = "is_default")]
-    pub(super) outcome: Outcome,
+    outcome: Outcome,
+    /// The name of the known finding that the violation fits.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) known_finding: Option<String>,
+    /// Why the run is inconclusive.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) undecided: Option<String>,
+    /// The facts that weaken a pass.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) warnings: BTreeSet<RunWarning>,
     /// No client invoked an operation.
     #[serde(skip_serializing_if = "is_default")]
     idle: bool,
@@ -87,12 +97,13 @@ impl RunRecord {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
         let scenario = &work.scenarios[task.scenario];
         let spec = scenario.spec(seed, work.bug)?;
-        let run = |context| match work.ask_child(&spec, None) {
+        let known = scenario.known_findings();
+        let run = |context| match work.ask_child(&spec, Question::Record(known.to_vec())) {
             Some(answer) => answer.unwrap_or_else(Self::unfinished),
-            None => Self::once(&spec, scenario.usual(), context, &mut limits()),
+            None => Self::once(&spec, scenario.usual(), known, context, &mut limits()),
         };
         let mut record = run(RunContext::default());
-        let is_violation = matches!(record.outcome, Outcome::Violation { .. });
+        let is_violation = record.new_signature().is_some();
         if record.digest.is_some() && twice::is_due_at(task.seed_index, is_violation) {
             let is_watched = twice::is_watched_at(task.seed_index, work.seeds.len());
             let second = if is_watched { twice::watched(&spec, run) } else { run(RunContext::default()) };
@@ -108,18 +119,21 @@ impl RunRecord {
     pub(super) fn once(
         spec: &RunSpec,
         claims: &[UsualClaim],
+        known: &[KnownFinding],
         context: RunContext,
         exceeded: &mut Ask<'_>,
     ) -> Self {
         match run_spec_within(spec, context, exceeded).and_then(RunResult::finished) {
-            Ok(RunResult { report, guests, measurements, .. }) => Self {
-                unsupported: guests.unwrap_or_default().unsupported_calls,
-                usual: if report.verdict == Verdict::Ok {
-                    usual::judge(claims, &measurements)
+            Ok(run) => Self {
+                known_finding: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
+                warnings: run.warnings,
+                unsupported: run.guests.unwrap_or_default().unsupported_calls,
+                usual: if run.report.verdict == Verdict::Ok {
+                    usual::judge(claims, &run.measurements)
                 } else {
                     Vec::new()
                 },
-                ..Self::of(&report)
+                ..Self::of(&run.report)
             },
             Err(why) => Self::unfinished(why.to_string()),
         }
@@ -144,6 +158,10 @@ impl RunRecord {
             own: own.map(|(name, times)| (name.to_owned(), times)).collect(),
             counts,
             outcome: Outcome::from(&report.verdict),
+            undecided: match &report.verdict {
+                Verdict::Inconclusive { what } => Some(what.clone()),
+                Verdict::Ok | Verdict::Violation(_) => None,
+            },
             idle: report.operations.invoked == 0,
             evidence: finding.map_or(Vec::new(), |finding| summary_evidence(finding).to_vec()),
             met_bug: report.bug.is_some_and(|bug| bug.was_consulted()),
@@ -167,14 +185,26 @@ impl RunRecord {
         self.finding.as_deref()
     }
 
-    /// Whether the run violated a check, or differed from its repetition.
+    /// The signature of its violation, unless that is a known finding.
+    pub(super) fn new_signature(&self) -> Option<&String> {
+        match &self.outcome {
+            Outcome::Violation { signature, .. } if self.known_finding.is_none() => Some(signature),
+            _ => None,
+        }
+    }
+
+    /// Whether the run has a new finding, or differed from its repetition.
     pub(super) fn is_failure(&self) -> bool {
-        self.unstable || matches!(self.outcome, Outcome::Violation { .. })
+        self.unstable || self.new_signature().is_some()
+    }
+
+    pub(super) fn is_pass(&self) -> bool {
+        self.digest.is_some() && self.outcome == Outcome::Ok
     }
 
     /// Whether the run invoked an operation and passed its checks.
     pub(super) fn is_busy_pass(&self) -> bool {
-        self.digest.is_some() && self.outcome == Outcome::Ok && !self.idle
+        self.is_pass() && !self.idle
     }
 
     /// An unfinished run adds nothing, so that a tally never depends on the machine.
@@ -185,7 +215,11 @@ impl RunRecord {
             .zip(&self.counts)
             .filter_map(|(situation, times)| Some((situation.name, (*times)?)));
         let own = self.own.iter().map(|(name, times)| (lasting(name), *times));
-        tally.add_run(self.seed(), digest, self.ns, &self.outcome, counts.chain(own));
+        if self.known_finding.is_some() {
+            tally.add_without_verdict(digest, self.ns, counts.chain(own));
+        } else {
+            tally.add_run(self.seed(), digest, self.ns, &self.outcome, counts.chain(own));
+        }
     }
 
     /// The record as one line of a file.

@@ -64,7 +64,7 @@ pub struct Count {
 /// The sum of many runs.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Tally {
-    /// Runs.
+    /// Runs. Those of a sweep include the runs with a known finding, which count under no verdict.
     pub runs: u64,
     /// Runs that passed all checks.
     pub ok: u64,
@@ -106,9 +106,7 @@ impl Tally {
         outcome: &Outcome,
         counts: impl Iterator<Item = (&'static str, u64)>,
     ) {
-        self.runs += 1;
-        self.simulated_ns += u128::from(simulated_ns);
-        self.add_digest(Some(digest));
+        self.add_without_verdict(digest, simulated_ns, counts);
         match outcome {
             Outcome::Ok => self.ok += 1,
             Outcome::Inconclusive => self.add_inconclusive(1, &[seed]),
@@ -116,6 +114,17 @@ impl Tally {
                 self.add_group(signature, Group { seeds: 1, first: seed, message: message.clone() });
             }
         }
+    }
+
+    pub(super) fn add_without_verdict(
+        &mut self,
+        digest: Digest,
+        simulated_ns: u64,
+        counts: impl Iterator<Item = (&'static str, u64)>,
+    ) {
+        self.runs += 1;
+        self.simulated_ns += u128::from(simulated_ns);
+        self.add_digest(Some(digest));
         for (name, times) in counts {
             self.add_count(name, Count { runs: u64::from(times > 0), total: times });
         }

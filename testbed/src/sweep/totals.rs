@@ -9,9 +9,10 @@ use contract::Seed;
 use serde::{Serialize, Serializer};
 
 use super::index_set::IndexSet;
-use super::{Group, Outcome, RunRecord, Tally, Task, Work};
+use super::{Group, RunRecord, Tally, Task, Work};
 use crate::replay::{Replay, SavedRun};
-use crate::scenario::{Scenario, ScenarioError, Seeds};
+use crate::report::RunWarning;
+use crate::scenario::{KnownFinding, Scenario, ScenarioError, Seeds};
 use crate::shrink::Workers;
 use crate::spec::RunSpec;
 use crate::twice::Difference;
@@ -52,12 +53,30 @@ pub struct ScenarioTotals<'a> {
     pub unsupported_calls: BTreeSet<String>,
     /// The details of each finding in the tally, by signature.
     pub details: BTreeMap<String, FindingDetails>,
+    /// The runs of each of the scenario's known findings. They count neither as ok nor as violations.
+    pub known_findings: Vec<KnownRuns<'a>>,
+    /// The lowest seed whose run is inconclusive, and the reason.
+    pub first_undecided: Option<(Seed, String)>,
     work: &'a Work,
     /// The indexes of the seeds that have a run record.
     recorded: IndexSet,
     /// The runs that invoked an operation and passed, counted as inconclusive. They are so if no run got an answer.
     busy_passes: Tally,
     usual: UsualTally,
+    /// The warnings that all passing runs share. `None` before the first pass.
+    pub(super) warnings: Option<BTreeSet<RunWarning>>,
+}
+
+/// The runs that ended with one known finding.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct KnownRuns<'a> {
+    /// The scenario's entry.
+    pub finding: &'a KnownFinding,
+    /// The number of runs.
+    pub runs: u64,
+    /// Their lowest seed.
+    pub first: Option<Seed>,
 }
 
 /// The evidence and the replays of one finding.
@@ -139,17 +158,21 @@ pub struct SweepFinding<'a> {
 impl<'a> Sweep<'a> {
     /// A sweep without any run record.
     pub fn new(work: &'a Work) -> Self {
-        let totals = |scenario| ScenarioTotals {
+        let unseen = |finding| KnownRuns { finding, runs: 0, first: None };
+        let totals = |scenario: &'a Scenario| ScenarioTotals {
             scenario,
             tally: Tally::default(),
             unfinished: BTreeMap::new(),
             unstable: BTreeSet::new(),
             unsupported_calls: BTreeSet::new(),
             details: BTreeMap::new(),
+            known_findings: scenario.known_findings().iter().map(unseen).collect(),
+            first_undecided: None,
             work,
             recorded: IndexSet::default(),
             busy_passes: Tally::default(),
             usual: UsualTally::default(),
+            warnings: None,
         };
         Self {
             work,
@@ -211,6 +234,21 @@ impl<'a> Sweep<'a> {
         totals.recorded.insert(index..index + 1);
         record.add_to(&mut totals.tally);
         totals.usual.add(&record.usual);
+        if let Some(name) = &record.known_finding
+            && let Some(known) = totals.known_findings.iter_mut().find(|it| it.finding.name == *name)
+        {
+            known.runs += 1;
+            known.first = Some(known.first.map_or(record.seed(), |first| first.min(record.seed())));
+        }
+        if let Some(why) = &record.undecided
+            && totals.first_undecided.as_ref().is_none_or(|(first, _)| record.seed() < *first)
+        {
+            totals.first_undecided = Some((record.seed(), why.clone()));
+        }
+        if record.is_pass() {
+            let shared = totals.warnings.get_or_insert_with(|| record.warnings.clone());
+            shared.retain(|warning| record.warnings.contains(warning));
+        }
         if record.is_busy_pass() {
             totals.busy_passes.add_inconclusive(1, &[record.seed()]);
         }
@@ -222,7 +260,7 @@ impl<'a> Sweep<'a> {
             let spec = || self.work.spec_again(totals.scenario, record.seed());
             self.difference.get_or_insert_with(|| Difference::of_spec(&spec()));
         }
-        if let (Outcome::Violation { signature, .. }, Some(_)) = (&record.outcome, record.digest) {
+        if let (Some(signature), Some(_)) = (record.new_signature(), record.digest) {
             let details = totals.details.entry(signature.clone()).or_default();
             if totals.tally.findings[signature].first == record.seed() {
                 details.evidence.clone_from(&record.evidence);
@@ -296,6 +334,11 @@ impl ScenarioTotals<'_> {
             tally.add_inconclusive(*inconclusive, inconclusive_seeds);
         }
         tally
+    }
+
+    /// The number of runs with a known finding.
+    pub fn runs_with_known_findings(&self) -> u64 {
+        self.known_findings.iter().map(|known| known.runs).sum()
     }
 
     /// Whether some run invoked operations and passed, although no run got an answer.

@@ -10,6 +10,7 @@ use testbed::view::wording::plain;
 
 use super::{HuntArgs, HuntFinding, HuntResults};
 use crate::commands::replay_line;
+use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
 use crate::show::bug_not_reached;
 use crate::term::{Style, Terminal};
@@ -32,6 +33,7 @@ pub(super) fn show(
             "end": end, "seconds": took.as_secs_f64(), "findings": Vec::from_iter(results.found.iter().map(document)),
             "unusual": Vec::from_iter(results.shifts.iter().map(|(_, shift)| shift)),
             "inconclusive": results.inconclusive.as_ref().map_or(0, |(runs, _)| *runs),
+            "known_findings": Vec::from_iter(hunts.iter().flat_map(known_documents)),
             "deterministic": results.difference.is_none(),
         }));
     }
@@ -62,6 +64,17 @@ pub(super) fn show(
     lines.extend(open.chain(unmet.map(bug_not_reached)).map(|note| wrapped("  ", &one_line(&note))));
     lines.extend(results.difference.iter().map(ToString::to_string));
     let of = |scenario: &str| if hunts.len() > 1 { format!(" of {scenario}") } else { String::new() };
+    for hunt in hunts {
+        let of = of(&hunt.scenario().name());
+        for (finding, runs) in hunt.known_findings().filter(|(_, runs)| *runs > 0) {
+            let what = one_line(&format!("{}{of}: {}", finding.name, counted(runs, "run")));
+            lines.push(format!("  {} {what}", term.paint(out, Style::Yellow, "known")));
+            lines.push(wrapped("    ", &one_line(&finding.reason)));
+        }
+        if findings == 0 && hunt.has_only_known_findings() {
+            lines.push(wrapped("    ", &format!("inconclusive: {ONLY_KNOWN_FINDINGS}")));
+        }
+    }
     for (scenario, shift) in &results.shifts {
         let what = one_line(&format!("unusual measure{}", of(scenario)));
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
@@ -93,8 +106,16 @@ pub(super) fn show(
         _ if results.difference.is_some() => Exit::Diverged,
         _ if findings > 0 => Exit::Violation,
         _ if results.inconclusive.is_some() || unmet.is_some() || results.runs == 0 => Exit::Inconclusive,
+        _ if hunts.iter().any(Hunt::has_only_known_findings) => Exit::Inconclusive,
         _ => Exit::Holds,
     }
+}
+
+fn known_documents(hunt: &Hunt<'_>) -> Vec<Value> {
+    let scenario = hunt.scenario().name();
+    hunt.known_findings()
+        .map(|(it, runs)| json!({ "scenario": scenario, "name": it.name, "reason": it.reason, "runs": runs }))
+        .collect()
 }
 
 fn document(HuntFinding { scenario, finding, run, seed, branches, kept, .. }: &HuntFinding) -> Value {

@@ -1,11 +1,11 @@
 //! A finding as lines of text, which all outputs share.
 
-use testbed::sweep::SweepFinding;
+use testbed::sweep::{KnownRuns, SweepFinding};
 use testbed::view::wording::plain;
 
 use crate::args::ScenarioChanges;
 use crate::commands::{replay_line, reproduce};
-use crate::text::one_line;
+use crate::text::{counted, one_line};
 
 /// The command that runs the finding's lowest seed.
 pub(super) fn command(finding: &SweepFinding<'_>) -> String {
@@ -22,6 +22,12 @@ pub(super) fn lines(finding: &SweepFinding<'_>) -> Vec<String> {
 /// The same lines without the evidence.
 pub(super) fn brief_lines(finding: &SweepFinding<'_>) -> Vec<String> {
     lines_with(finding, &[])
+}
+
+/// How many seeds have a known finding, and the first of them.
+pub(super) fn known_seeds(known: &KnownRuns<'_>) -> String {
+    let first = known.first.map_or(String::new(), |seed| format!(", first seed {seed}"));
+    counted(known.runs, "seed") + &first
 }
 
 fn lines_with(finding: &SweepFinding<'_>, evidence: &[String]) -> Vec<String> {

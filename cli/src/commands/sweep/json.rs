@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use testbed::sweep::{ScenarioTotals, Sweep};
+use testbed::sweep::{KnownRuns, ScenarioTotals, Sweep};
 
 use super::SweepReport;
 use super::args::JsonFormat;
@@ -58,10 +58,14 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         .details
         .iter()
         .filter_map(|(signature, details)| Some((signature, details.replays.lost.as_ref()?)));
+    let known = totals.known_findings.iter().map(|KnownRuns { finding, runs, first, .. }| {
+        json!({ "name": finding.name, "reason": finding.reason, "runs": runs, "first": first })
+    });
     json!({
         "file": totals.scenario.source().file,
         "scenario": totals.scenario.name(),
         "tally": totals.verdicts(),
+        "known_findings": Vec::from_iter(known),
         "not_finished": Vec::from_iter(unfinished),
         "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
         "unusual": Vec::from_iter(totals.shifts()),

@@ -48,6 +48,11 @@ fn scenario_case(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> XmlElement {
     let status = failure(&findings).or_else(|| error(&notes)).or(skipped);
     let mut lines = vec![summary::verdicts(sweep, slice::from_ref(totals))];
     lines.extend(notes.iter().map(|note| format!("{}: {}", note.label, note.text)));
+    lines.extend(notes.iter().filter_map(|note| note.reason.clone()));
+    for known in &totals.known_findings {
+        let seeds = finding::known_seeds(known);
+        lines.push(format!("known {}: {seeds}: {}", known.finding.name, known.finding.reason));
+    }
     // GitLab and Jenkins's JUnit Attachments plugin turn this syntax into a link to the file.
     let replays = findings.iter().filter_map(|finding| finding.details.replays.first());
     lines.extend(replays.map(|path| format!("[[ATTACHMENT|{}]]", path.display())));

@@ -2,7 +2,9 @@
 
 use testbed::scenario::Scenario;
 use testbed::sweep::{Caveat, Conclusion, ScenarioTotals, Sweep};
+use testbed::view::wording::plain;
 
+use super::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
 use crate::show::bug_not_reached;
 use crate::text::counted;
@@ -12,6 +14,8 @@ pub(super) struct SweepCaveat<'a> {
     pub(super) scenario: Option<&'a Scenario>,
     pub(super) label: &'static str,
     pub(super) text: String,
+    /// Why the first of its runs is inconclusive.
+    pub(super) reason: Option<String>,
     /// [`Exit::Holds`] makes the note a warning.
     pub(super) exit: Exit,
 }
@@ -38,19 +42,22 @@ pub(super) fn of_sweep<'a>(sweep: &Sweep<'a>) -> Vec<SweepCaveat<'a>> {
 }
 
 pub(super) fn of_scenario<'a>(sweep: &Sweep<'a>, totals: &ScenarioTotals<'a>) -> Vec<SweepCaveat<'a>> {
-    sweep.caveats_of(totals).iter().map(|caveat| note(Some(totals.scenario), caveat)).collect()
+    sweep.caveats_of(totals).iter().map(|caveat| note(Some(totals), caveat)).collect()
 }
 
-fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> SweepCaveat<'a> {
+fn note<'a>(totals: Option<&ScenarioTotals<'a>>, caveat: &Caveat) -> SweepCaveat<'a> {
+    let scenario = totals.map(|totals| totals.scenario);
     let (label, text) = match caveat {
         Caveat::SeedsMissing => ("incomplete", "some seeds have not run".to_owned()),
         Caveat::InvalidScenario => ("incomplete", "a scenario is invalid for one of the seeds".to_owned()),
         Caveat::NoRun => ("inconclusive", "no seed has run".to_owned()),
         Caveat::BugNotReached(bug) => ("inconclusive", bug_not_reached(*bug)),
         Caveat::NoOperationAnswered => ("inconclusive", "no operation was answered in any seed".to_owned()),
+        Caveat::OnlyKnownFindings => ("inconclusive", ONLY_KNOWN_FINDINGS.to_owned()),
         Caveat::UnsupportedCalls(calls) => {
             ("unsupported", format!("{}: each failed with ENOSYS", calls.join(", ")))
         }
+        Caveat::Warning(warning) => ("warning", warning.to_string()),
         Caveat::Shifted(shift) => ("unusual", shift.to_string()),
         Caveat::ShardConflict(shard) => {
             ("not deterministic", format!("shard {shard} ran twice with different digests"))
@@ -62,7 +69,7 @@ fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> SweepCaveat<'a> 
         Caveat::Inconclusive { runs, seeds } => {
             let more = if *runs > seeds.len() as u64 { ", …" } else { "" };
             let seeds: Vec<_> = seeds.iter().map(ToString::to_string).collect();
-            // The usual cause is a mistake in the scenario, which only a single run names.
+            // The usual cause is a mistake in the scenario, which a single run shows best.
             let hint = if scenario.is_some_and(|it| it.commands().is_some()) {
                 "; `run --seed` says why"
             } else {
@@ -77,7 +84,11 @@ fn note<'a>(scenario: Option<&'a Scenario>, caveat: &Caveat) -> SweepCaveat<'a> 
         Caveat::SituationNotReached { sometimes, .. } => ("not reached", sometimes.situation.clone()),
         other => ("note", format!("{other:?}")),
     };
-    SweepCaveat { scenario, label, text, exit: caveat.conclusion().into() }
+    let reason = match (caveat, totals.and_then(|totals| totals.first_undecided.as_ref())) {
+        (Caveat::Inconclusive { .. }, Some((seed, why))) => Some(format!("seed {seed}: {}", plain(why))),
+        _ => None,
+    };
+    SweepCaveat { scenario, label, text, reason, exit: caveat.conclusion().into() }
 }
 
 impl From<Conclusion> for Exit {

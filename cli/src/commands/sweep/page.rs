@@ -36,7 +36,10 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
     };
     let mut chapter = Chapter::new(format!("Sweep of {}", title(sweep)), tone, verdict);
     (chapter.reason, chapter.reproduce) = (ending(report), as_called());
-    chapter.evidence.extend(notes::all(sweep).iter().map(|note| note.label.to_owned() + &note.detail(sweep)));
+    for note in notes::all(sweep) {
+        chapter.evidence.push(note.label.to_owned() + &note.detail(sweep));
+        chapter.evidence.extend(note.reason);
+    }
     chapter.evidence.extend(sweep.difference().map(ToString::to_string));
     chapter.facts = vec![
         ("Runs", count(sweep.runs())),
@@ -54,6 +57,17 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
         ]
     });
     chapter.table("Findings", ["Signature", "Seeds", "First run", "Reason"], found);
+    let known = sweep.scenarios.iter().flat_map(|totals| {
+        totals.known_findings.iter().map(|it| {
+            [
+                it.finding.name.clone(),
+                totals.scenario.name(),
+                finding::known_seeds(it),
+                it.finding.reason.clone(),
+            ]
+        })
+    });
+    chapter.table("Known findings", ["Name", "Scenario", "Seeds", "Reason"], known);
     let share = |runs: u64| 100.0 * runs as f64 / all.runs as f64;
     let marks = all.counts.iter().map(|(name, n)| Mark {
         name: (*name).to_owned(),

@@ -4,15 +4,18 @@ use std::collections::BTreeSet;
 use std::slice;
 use std::time::Duration;
 
+use testbed::scenario::Scenario;
 use testbed::sweep::{Caveat, Conclusion, End, ScenarioTotals, Sweep, SweepFinding, Tally};
 
 use super::{SweepReport, finding, notes};
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted, one_line, percent, short, span, table};
+use crate::wrap::wrapped;
 
 const SCREEN_LINES: usize = 24;
-/// These two leave room on the screen for the totals and the ending.
+/// These leave room on the screen for the totals and the ending.
 const NOTES_MAX: usize = 3;
+const KNOWN_FINDINGS_MAX: usize = 2;
 const FINDINGS_LINES: usize = 13;
 /// Missing shards can split the seeds that are done into thousands of ranges.
 const RANGES_MAX: usize = 4;
@@ -21,10 +24,11 @@ pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: OutputStream, t
     let sweep = &report.sweep;
     let (summary, total) = (SummaryFormatter { sweep, verbose, out, term }, sweep.total());
     let head = summary.totals(&total, &pace(report));
+    let notes = summary.notes() + &summary.known_findings();
     let tail = match sweep.end {
         // After Ctrl-C, the user most needs the command that resumes the sweep, so print that command at the end.
-        End::Interrupted => summary.notes() + &summary.findings() + &ending(report),
-        _ => summary.notes() + &ending(report) + &summary.findings(),
+        End::Interrupted => notes + &summary.findings() + &ending(report),
+        _ => notes + &ending(report) + &summary.findings(),
     };
     let whole = format!("{head}{}{}{tail}", summary.situations(&total), summary.scenarios());
     if verbose || whole.lines().count() <= SCREEN_LINES {
@@ -94,11 +98,32 @@ impl SummaryFormatter<'_> {
     fn notes(&self) -> String {
         let notes = notes::all(self.sweep);
         let lines = notes.iter().map(|note| {
-            format!("  {}{}\n", self.paint(Style::Yellow, note.label), one_line(&note.detail(self.sweep)))
+            let label = self.paint(Style::Yellow, note.label);
+            let reason = note.reason.iter().map(|reason| wrapped("    ", &one_line(reason)) + "\n");
+            format!("  {label}{}\n{}", one_line(&note.detail(self.sweep)), String::from_iter(reason))
         });
         let mut text = self.first(lines.collect(), NOTES_MAX, "more note");
         text.extend(self.sweep.difference().map(ToString::to_string));
         text
+    }
+
+    fn known_findings(&self) -> String {
+        let label = self.paint(Style::Yellow, "known");
+        let mut items = Vec::new();
+        for totals in &self.sweep.scenarios {
+            let of = self.of_scenario(totals.scenario);
+            for known in totals.known_findings.iter().filter(|known| self.verbose || known.runs > 0) {
+                let what = one_line(&format!("{}{of}: {}", known.finding.name, finding::known_seeds(known)));
+                let reason = wrapped("    ", &one_line(&known.finding.reason));
+                items.push(format!("  {label} {what}\n{reason}\n"));
+            }
+        }
+        self.first(items, KNOWN_FINDINGS_MAX, "more known finding")
+    }
+
+    /// Names a scenario, if the sweep has several.
+    fn of_scenario(&self, scenario: &Scenario) -> String {
+        if self.sweep.scenarios.len() > 1 { format!(" of {}", scenario.name()) } else { String::new() }
     }
 
     fn findings(&self) -> String {
@@ -128,11 +153,7 @@ impl SummaryFormatter<'_> {
     }
 
     fn finding(&self, finding: &SweepFinding<'_>, lines: Vec<String>) -> String {
-        let of = if self.sweep.scenarios.len() > 1 {
-            format!(" of {}", finding.scenario.name())
-        } else {
-            String::new()
-        };
+        let of = self.of_scenario(finding.scenario);
         let what = one_line(&format!("{}{of}: {}", finding.signature, counted(finding.group.seeds, "seed")));
         let lines = lines.into_iter().map(|line| format!("    {}\n", one_line(&line)));
         format!("  {} {what}\n{}", self.paint(Style::Red, "finding"), String::from_iter(lines))
@@ -175,6 +196,10 @@ pub(super) fn verdicts(sweep: &Sweep<'_>, scenarios: &[ScenarioTotals<'_>]) -> S
         counted(tally.violations(), "violation"),
         count(tally.inconclusive)
     );
+    let known: u64 = scenarios.iter().map(ScenarioTotals::runs_with_known_findings).sum();
+    if known > 0 {
+        text += &format!(", {} with a known finding", count(known));
+    }
     if unfinished > 0 {
         text += &format!(", {} not finished", count(unfinished));
     }

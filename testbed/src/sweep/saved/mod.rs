@@ -18,7 +18,8 @@ pub use error::SweepError;
 pub use replays::ReplayFolder;
 pub use scenario_files::scenario_files;
 
-use super::{Outcome, RunRecord, Sweep, SweepFinding, Task};
+use super::isolated::Question;
+use super::{RunRecord, Sweep, SweepFinding, Task};
 use crate::replay::ReplayError;
 use known::RunRecordCache;
 
@@ -98,7 +99,7 @@ impl SweepStore {
         observer: &mut dyn Observer,
     ) {
         sweep.add(task, record);
-        let (Outcome::Violation { signature, .. }, Some(digest)) = (&record.outcome, record.digest) else {
+        let (Some(signature), Some(digest)) = (record.new_signature(), record.digest) else {
             return;
         };
         let totals = &mut sweep.scenarios[task.scenario];
@@ -109,7 +110,7 @@ impl SweepStore {
         let spec = || sweep.work.spec_again(totals.scenario, record.seed());
         let source = totals.scenario.source();
         let replay = |spec| {
-            let of_child = sweep.work.ask_child(&spec, Some(source)).and_then(Result::ok);
+            let of_child = sweep.work.ask_child(&spec, Question::Replay(source.clone())).and_then(Result::ok);
             of_child.unwrap_or_else(|| crate::replay::SavedRun::record(source.clone(), spec))
         };
         let saved = self.folder.keep_recorded(&mut details.replays, digest, spec, replay);
