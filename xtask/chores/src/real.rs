@@ -75,7 +75,8 @@ pub(crate) fn run(root: &Path, options: &RealArgs) -> io::Result<bool> {
             serde_json::from_slice(&output.stdout)
                 .map_err(|_| io::Error::other(format!("{command:?} gave no result: {}", output.status)))
         };
-        let has_loss = |replay: &str| Ok(!Failure::read(&folder.join(replay))?.subjects.losses.is_empty());
+        let has_loss =
+            |replay: &str| Ok(!Failure::read(&folder.join(replay))?.run.subjects.losses.is_empty());
         let shortfall = trial.shortfall(options.seeds, &seedbed, &has_loss)?;
         println!("{}: {}", trial.name, shortfall.as_deref().unwrap_or("as expected"));
         has_passed &= shortfall.is_none();

@@ -1,6 +1,6 @@
 """A client of NATS JetStream ("Client Protocol" and "JetStream wire API Reference"). Usage: `FIRST ADDRESS...`.
 
-A write is a message of one stream. A read publishes a marker, and goes back from it to the key's latest message.
+A write is a message of one stream. A read publishes an empty marker, and follows the key's messages up to it.
 So it relies only on acknowledged sequence numbers, and on no server's belief that it leads.
 """
 
@@ -59,11 +59,15 @@ class JetStream(Session):
         self.publish(key, value)
 
     def get(self, key: str) -> str | None:
-        for sequence in range(self.publish("marker", "") - 1, 0, -1):
-            message = self.ask("$JS.API.STREAM.MSG.GET.shelf", json.dumps({"seq": sequence}))["message"]
-            if message["subject"] == f"shelf.{key}":
-                return a2b_base64(message["data"]).decode()
-        return None
+        marker = self.publish(key, "")
+        value, sequence = None, 0
+        while sequence < marker:
+            request = {"seq": sequence + 1, "next_by_subj": f"shelf.{key}"}
+            message = self.ask("$JS.API.STREAM.MSG.GET.shelf", json.dumps(request))["message"]
+            sequence = message["seq"]
+            if sequence < marker and message.get("data"):
+                value = a2b_base64(message["data"]).decode()
+        return value
 
 
 serve(JetStream, sys.argv[1], ADDRESSES)

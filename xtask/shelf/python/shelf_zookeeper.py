@@ -9,7 +9,7 @@ from struct import pack, unpack_from
 from remote import Connection, Session, serve
 
 CREATE, GET_DATA, SET_DATA = 1, 4, 5
-NO_NODE = -101
+NO_NODE, NODE_EXISTS = -101, -110
 
 
 def buffer(data: bytes) -> bytes:
@@ -29,18 +29,20 @@ class ZooKeeper(Session):
         return self.connection.read(int.from_bytes(self.connection.read(4), "big"))
 
     def ask(self, operation: int, key: str, rest: bytes) -> bytes | None:
-        """Returns the reply's body, or `None` if the node does not exist."""
+        """Returns the reply's body, or `None` if the node is missing, or exists before its creation."""
         self.requests += 1
         reply = self.exchange(pack(">ii", self.requests, operation) + buffer(f"/{key}".encode()) + rest)
         _, _, error = unpack_from(">iqi", reply)
-        if error not in (0, NO_NODE):
+        if error not in (0, NO_NODE, NODE_EXISTS):
             raise OSError(f"error {error}")
         return None if error else reply[16:]
 
     def put(self, key: str, value: str) -> None:
         data = buffer(value.encode())
-        if self.ask(SET_DATA, key, data + pack(">i", -1)) is None:
-            self.ask(CREATE, key, data + OPEN_TO_ALL + pack(">i", 0))
+        # Another client may create a new key between the two requests.
+        while self.ask(SET_DATA, key, data + pack(">i", -1)) is None:
+            if self.ask(CREATE, key, data + OPEN_TO_ALL + pack(">i", 0)) is not None:
+                break
 
     def get(self, key: str) -> str | None:
         self.put("fence", "")

@@ -10,7 +10,7 @@ mod system;
 pub(crate) mod trophies;
 
 use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
@@ -28,7 +28,7 @@ const INSTALLED: &str = "target/shelf";
 pub(crate) struct ShelfArgs {
     /// The systems, each with an optional version as in redb@4.1.0; all by default.
     systems: Vec<String>,
-    /// Then sweep each system with fresh seeds for this many CPU seconds. Exits with 1 on an unexplained failure.
+    /// Then sweep each system with fresh seeds for this many CPU seconds. Exits with 1 on a failure that is not known.
     #[arg(long, value_name = "SECONDS")]
     sweep: Option<u64>,
 }
@@ -54,6 +54,11 @@ impl Shelf {
 fn read<T: DeserializeOwned>(root: &Path, file: &str) -> io::Result<T> {
     let text = fs::read_to_string(root.join(SOURCES).join(file))?;
     toml::from_str(&text).map_err(|error| io::Error::other(format!("{SOURCES}/{file}: {error}")))
+}
+
+/// The file of a scenario below `real/`.
+fn scenario_file(root: &Path, name: &str) -> PathBuf {
+    root.join(format!("scenarios/real/{name}.toml"))
 }
 
 pub(crate) fn run(root: &Path, options: &ShelfArgs) -> io::Result<bool> {
@@ -112,23 +117,15 @@ mod tests {
             Vec::from_iter(listed.iter().filter(|it| !manual.contains(&format!("`real/{it}`")))),
             [&""; 0]
         );
-        for (findings, page) in [(&shelf.findings.trophy, &table), (&shelf.findings.weakness, &manual)] {
-            for finding in findings {
-                assert!(page.contains(&format!("`{}`", finding.name)), "the manual lacks {}", finding.name);
-                let (arguments, name) = (finding.arguments(), finding.scenario());
-                let values = |flag: &str| {
-                    Vec::from_iter(
-                        arguments.windows(2).filter(|pair| pair[0] == flag).map(|pair| pair[1].clone()),
-                    )
-                };
-                let source = text(&format!("scenarios/real/{name}.toml"));
-                Scenario::parse_row(
-                    name,
-                    &source,
-                    &values("--set"),
-                    values("--row").first().map(String::as_str),
-                )
-                .expect(&finding.name);
+        for trophy in &shelf.findings.trophy {
+            assert!(table.contains(&format!("`{}`", trophy.name)), "the manual lacks {}", trophy.name);
+            trophy.finding(root).expect(&trophy.name);
+        }
+        for name in listed {
+            let rows = Scenario::load_all(&scenario_file(root, name), &[]).expect(name);
+            for known in rows.iter().flat_map(Scenario::known_findings) {
+                let quoted = format!("`{}`", known.name);
+                assert!(manual.contains(&quoted) || table.contains(&quoted), "the manual lacks {quoted}");
             }
         }
         assert_eq!(

@@ -1,5 +1,6 @@
 //! Sweeps a scenario with the programs of one folder, and counts the CPU time.
 
+use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -9,7 +10,7 @@ use std::{env, fmt, fs, io};
 use serde::Deserialize;
 use serde_json::Value;
 use tempfile::NamedTempFile;
-use testbed::report::Subjects;
+use testbed::replay::{ReplayFile, SavedRun};
 use wait4::Wait4;
 
 use super::INSTALLED;
@@ -21,26 +22,24 @@ const OVERTIME_SECONDS: u64 = 5;
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) replay: PathBuf,
-    pub(crate) signature: String,
-    pub(crate) subjects: Subjects,
-    /// The kinds of the faults that struck.
-    pub(crate) faults: Vec<String>,
+    pub(crate) run: Box<SavedRun>,
 }
 
 impl Failure {
     /// Reads a replay.
     pub(crate) fn read(path: &Path) -> io::Result<Self> {
-        let replay: Value = serde_json::from_slice(&fs::read(path)?)?;
-        let (finding, text) =
-            (&replay["verdict"]["violation"], |it: &Value| it.as_str().unwrap_or_default().to_owned());
-        let fired = replay["fired"].as_array().into_iter().flatten();
-        Ok(Self {
-            replay: path.into(),
-            signature: text(&finding["signature"]),
-            subjects: Option::deserialize(&replay["subjects"])?.unwrap_or_default(),
-            faults: fired.filter_map(|fault| fault["action"].get("kind")).map(text).collect(),
-        })
+        match ReplayFile::load_with_commands(path).map_err(io::Error::other)? {
+            ReplayFile::Run(run) => Ok(Self { replay: path.into(), run }),
+            _ => Err(io::Error::other(format!("{} is not the replay of a run", path.display()))),
+        }
     }
+}
+
+/// An entry of `known_findings` in a sweep's JSON.
+#[derive(Deserialize)]
+struct KnownRuns {
+    name: String,
+    runs: u64,
 }
 
 /// A series of sweeps. Each takes up the seeds after those of the one before.
@@ -54,6 +53,8 @@ pub(crate) struct Search {
     pub(crate) runs: u64,
     pub(crate) passed: u64,
     pub(crate) failed: u64,
+    /// The number of runs with each known finding, by its name.
+    pub(crate) known: BTreeMap<String, u64>,
     /// Whether each run that was tried twice gave one digest.
     repeats: bool,
     /// That of Seedbed and of all its guests.
@@ -75,6 +76,7 @@ impl Search {
             runs,
             passed,
             failed,
+            known: BTreeMap::new(),
             repeats: true,
             cpu,
         }
@@ -110,6 +112,9 @@ impl Search {
         // The run after the first failure may have begun already, and fail too.
         let paths = values(&row["replays"]).flat_map(values).filter_map(Value::as_str);
         let failures = paths.map(Path::new).map(Failure::read).collect::<io::Result<Vec<_>>>()?;
+        for KnownRuns { name, runs } in Vec::<KnownRuns>::deserialize(&row["known_findings"])? {
+            *self.known.entry(name).or_default() += runs;
+        }
         self.repeats &= result["not_deterministic"][0].is_null();
         self.runs += runs + row["not_finished"].as_array().map_or(0, Vec::len) as u64;
         (self.passed, self.failed) = (self.passed + passed, self.failed + failures.len() as u64);

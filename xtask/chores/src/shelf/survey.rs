@@ -1,12 +1,11 @@
-//! `cargo xtask shelf --sweep`: sweeps each row of a system's scenarios, and sorts the failures by their explanation.
+//! `cargo xtask shelf --sweep`: sweeps each row of a system's scenarios, and counts their known findings.
 
-use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use std::{fs, io};
 
-use super::Shelf;
-use super::search::{self, Search};
+use super::search::{self, Failure, Search};
+use super::{Shelf, scenario_file};
 use crate::cores::on_all_cores;
 
 /// One row of a scenario, with its share of the system's time.
@@ -41,14 +40,12 @@ pub(super) fn run(
         }));
     }
     let seedbed = crate::release::build(root)?;
-    Ok(on_all_cores(&parts, |part| part.sweep(root, &seedbed, shelf))?
-        .into_iter()
-        .all(|has_passed| has_passed))
+    Ok(on_all_cores(&parts, |part| part.sweep(root, &seedbed))?.into_iter().all(|has_passed| has_passed))
 }
 
 /// `None` stands for a scenario without rows.
 pub(super) fn rows(root: &Path, scenario: &str) -> io::Result<Vec<Option<String>>> {
-    let text = fs::read_to_string(root.join(format!("scenarios/real/{scenario}.toml")))?;
+    let text = fs::read_to_string(scenario_file(root, scenario))?;
     let table: toml::Table = text.parse().map_err(io::Error::other)?;
     let name = |row: &toml::Value| row.get("name")?.as_str().map(str::to_owned);
     Ok(table
@@ -58,30 +55,24 @@ pub(super) fn rows(root: &Path, scenario: &str) -> io::Result<Vec<Option<String>
 }
 
 impl Part<'_> {
-    fn sweep(&self, root: &Path, seedbed: &Path, shelf: &Shelf) -> io::Result<bool> {
+    fn sweep(&self, root: &Path, seedbed: &Path) -> io::Result<bool> {
         let arguments = search::arguments(self.scenario, self.row.as_deref(), self.overrides);
         let title = arguments.join(" ");
         let mut search = Search::new(root, seedbed, self.bin, arguments, self.scenario);
-        let (mut explained, mut unexplained) = (BTreeMap::<&str, u64>::new(), String::new());
         let mut failures = Vec::new();
         while search.cpu < self.budget {
             failures.extend(search.next(self.budget)?);
         }
-        for failure in failures {
-            match shelf.findings.cause(self.scenario, self.row.as_deref(), &failure) {
-                Some(finding) => *explained.entry(&finding.name).or_default() += 1,
-                None => {
-                    unexplained +=
-                        &format!("\n  UNEXPLAINED {}: {}", failure.signature, failure.replay.display())
-                }
-            }
+        let unjudged = search.runs - search.passed - search.failed - search.known.values().sum::<u64>();
+        let mut text =
+            format!("{title}: {search}\n  passed: {}, without a verdict: {unjudged}", search.passed);
+        for (name, runs) in &search.known {
+            text += &format!("\n  {name}: {runs}");
         }
-        let unjudged = search.runs - search.passed - search.failed;
-        let counts = explained.iter().map(|(name, runs)| format!("\n  {name}: {runs}")).collect::<String>();
-        println!(
-            "{title}: {search}\n  passed: {}, without a verdict: {unjudged}{counts}{unexplained}",
-            search.passed
-        );
-        Ok(unexplained.is_empty() && unjudged < search.runs)
+        for Failure { replay, run } in &failures {
+            text += &format!("\n  UNEXPLAINED {}: {}", run.verdict, replay.display());
+        }
+        println!("{text}");
+        Ok(failures.is_empty() && unjudged < search.runs)
     }
 }

@@ -1,17 +1,23 @@
 //! `cargo xtask trophies`: finds each bug of `docs/trophies.md` from fresh seeds, and tries the version that fixes it.
+//!
+//! A search begins under ext4's rules, and turns to those of POSIX if it finds nothing.
 
 use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use testbed::scenario::KnownFinding;
+
 use super::Shelf;
-use super::findings::{Finding, Release};
+use super::findings::{Release, Trophy};
 use super::search::{Failure, Search};
 use crate::cores::on_all_cores;
 
 /// A fixed version gets this many times the CPU time of the find, but at least [`CONTROL_MIN`].
 const CONTROL_FACTOR: u32 = 3;
 const CONTROL_MIN: Duration = Duration::from_secs(20);
+/// A bug shows only under POSIX's rules if ext4's hide it for this many times the CPU time of the find.
+const EXT4_FACTOR: u32 = 5;
 
 #[derive(clap::Args)]
 pub(crate) struct TrophyArgs {
@@ -20,11 +26,32 @@ pub(crate) struct TrophyArgs {
     /// The CPU seconds after which a search gives up.
     #[arg(long, default_value_t = 1200)]
     seconds: u64,
+    /// The least CPU seconds under ext4's rules, before a search turns to those of POSIX.
+    #[arg(long, default_value_t = 120)]
+    ext4_seconds: u64,
+}
+
+/// The rules by which a power loss takes data.
+#[derive(Clone, Copy, PartialEq)]
+enum Rules {
+    Ext4,
+    Posix,
+}
+
+impl Rules {
+    fn overrides(self) -> &'static [&'static str] {
+        match self {
+            Self::Ext4 => &["disk.persistence=ext4-ordered"],
+            // Many systems never sync a new file's folder. The loss of those files would hide every other bug.
+            Self::Posix => &["disk.persistence=posix-ordered", "disk.sync-covers-name=true"],
+        }
+    }
 }
 
 /// A bug, and the folders of the programs that have it and that lack it.
 struct Trial<'a> {
-    trophy: &'a Finding,
+    trophy: &'a Trophy,
+    finding: KnownFinding,
     affected: PathBuf,
     fixed: Option<PathBuf>,
 }
@@ -33,7 +60,7 @@ struct Trial<'a> {
 pub(crate) fn run(root: &Path, options: &TrophyArgs) -> io::Result<bool> {
     let shelf = Shelf::read(root)?;
     let is_chosen =
-        |it: &&Finding| options.only.is_empty() || options.only.iter().any(|part| it.name.contains(part));
+        |it: &&Trophy| options.only.is_empty() || options.only.iter().any(|part| it.name.contains(part));
     let mut trials = Vec::new();
     for trophy in shelf.findings.trophy.iter().filter(is_chosen) {
         let system = shelf.system(&trophy.system)?;
@@ -41,33 +68,52 @@ pub(crate) fn run(root: &Path, options: &TrophyArgs) -> io::Result<bool> {
             system.install(root, &release.map_or_else(|| system.package.clone(), |it| it.of(&system.package)))
         };
         let fixed = trophy.fixed.as_ref().map(|fixed| install(Some(fixed))).transpose()?;
-        trials.push(Trial { trophy, affected: install(trophy.affected.as_ref())?, fixed });
+        trials.push(Trial {
+            trophy,
+            finding: trophy.finding(root)?,
+            affected: install(trophy.affected.as_ref())?,
+            fixed,
+        });
     }
     if trials.is_empty() {
         return Err(io::Error::other("no bug has such a name; docs/trophies.md lists them"));
     }
-    let (seedbed, budget) = (crate::release::build(root)?, Duration::from_secs(options.seconds));
-    Ok(on_all_cores(&trials, |trial| trial.run(root, &seedbed, budget))?
-        .into_iter()
-        .all(|has_passed| has_passed))
+    let seedbed = crate::release::build(root)?;
+    let results = on_all_cores(&trials, |trial| trial.run(root, &seedbed, options))?;
+    let count = |rules| results.iter().filter(|result| **result == rules).count();
+    println!(
+        "{} under ext4's rules, {} only under POSIX's, {} not confirmed",
+        count(Some(Rules::Ext4)),
+        count(Some(Rules::Posix)),
+        count(None)
+    );
+    Ok(count(None) == 0)
 }
 
 impl Trial<'_> {
-    fn run(&self, root: &Path, seedbed: &Path, budget: Duration) -> io::Result<bool> {
+    /// Returns the rules under which the bug shows. `None` if it does not, or if the fixed version does not pass.
+    fn run(&self, root: &Path, seedbed: &Path, options: &TrophyArgs) -> io::Result<Option<Rules>> {
         let name = &self.trophy.name;
-        let search = |bin: &Path, budget| {
-            let mut search = Search::new(root, seedbed, bin, self.trophy.arguments(), name);
-            self.first_match(&mut search, budget).map(|failure| (failure, search))
+        let start = |bin: &Path, rules: Rules| {
+            Search::new(root, seedbed, bin, self.trophy.arguments(rules.overrides()), name)
         };
-        let (failure, affected) = search(&self.affected, budget)?;
-        let Some(failure) = failure else {
-            println!("{name}: NOT FOUND in {affected}");
-            return Ok(false);
+        let mut ext4 = start(&self.affected, Rules::Ext4);
+        let mut posix = start(&self.affected, Rules::Posix);
+        let Some((rules, failure)) = self.find(&mut ext4, &mut posix, options)? else {
+            println!("{name}: NOT FOUND\n  under ext4's rules in {ext4}\n  under POSIX's in {posix}");
+            return Ok(None);
         };
-        let mut lines = format!("{name}: found in {affected}\n  {}", failure.replay.display());
+        let (cpu, how) = match rules {
+            Rules::Ext4 => (ext4.cpu, format!("under ext4's rules in {ext4}")),
+            Rules::Posix => {
+                (posix.cpu, format!("only under POSIX's rules in {posix}\n  not under ext4's in {ext4}"))
+            }
+        };
+        let mut lines = format!("{name}: found {how}\n  {}", failure.replay.display());
         let mut is_fixed = true;
         if let Some(bin) = &self.fixed {
-            let (failure, fixed) = search(bin, CONTROL_MIN.max(CONTROL_FACTOR * affected.cpu))?;
+            let mut fixed = start(bin, rules);
+            let failure = self.first_match(&mut fixed, CONTROL_MIN.max(CONTROL_FACTOR * cpu))?;
             is_fixed = failure.is_none() && fixed.passed > 0;
             lines += &match failure {
                 Some(failure) => format!("\n  THE FIXED VERSION HAS IT TOO: {}", failure.replay.display()),
@@ -75,13 +121,33 @@ impl Trial<'_> {
             };
         }
         println!("{lines}");
-        Ok(is_fixed)
+        Ok(is_fixed.then_some(rules))
+    }
+
+    fn find(
+        &self,
+        ext4: &mut Search,
+        posix: &mut Search,
+        options: &TrophyArgs,
+    ) -> io::Result<Option<(Rules, Failure)>> {
+        let budget = Duration::from_secs(options.seconds);
+        if let Some(failure) =
+            self.first_match(ext4, budget.min(Duration::from_secs(options.ext4_seconds)))?
+        {
+            return Ok(Some((Rules::Ext4, failure)));
+        }
+        let under_posix = self.first_match(posix, budget)?;
+        // The first search may have been too short for a bug that is rare under any rules.
+        Ok(match self.first_match(ext4, budget.min(EXT4_FACTOR * posix.cpu))? {
+            Some(failure) => Some((Rules::Ext4, failure)),
+            None => under_posix.map(|failure| (Rules::Posix, failure)),
+        })
     }
 
     fn first_match(&self, search: &mut Search, budget: Duration) -> io::Result<Option<Failure>> {
         while search.cpu < budget {
             if let Some(failure) =
-                search.next(budget)?.into_iter().find(|failure| self.trophy.matches(failure))
+                search.next(budget)?.into_iter().find(|failure| failure.run.shows(&self.finding))
             {
                 return Ok(Some(failure));
             }
