@@ -76,7 +76,7 @@ fn every_kind_of_sweep_and_a_hunt_go_on_after_a_known_finding() {
     has(&dir.line("sweep shard r --index 0").exits(0).out, &["0 violations"]);
     assert_eq!(dir.line("sweep merge r --json").exits(0).json()["scenarios"], resumed["scenarios"]);
 
-    let hunted = dir.line(&format!("hunt old/s.toml --runs 12 --json {NEVER_ANGRY}")).json();
+    let hunted = dir.line(&format!("hunt old/s.toml --runs 12 --json {NEVER_ANGRY}")).exits(0).json();
     assert_eq!((&hunted["runs"], &hunted["findings"]), (&json!(12), &json!([])));
     assert_ne!(count(&hunted["known_findings"][0]["runs"]), 0);
 }
@@ -188,7 +188,7 @@ fn old_or_lone_replay_names_the_folder_that_it_runs() {
 #[test]
 fn sweep_shows_only_the_warnings_of_all_its_passes() {
     let Some(dir) = project("sweep-warnings") else { return };
-    let fault = "[[fault]]\nname = 'idle'\nkind = 'kill'\nbefore = 'sync'\nrestart-after = '1ms'";
+    let fault = "[[fault]]\nname = 'idle'\nkind = 'kill'\nat = '0s'\nbefore = 'sync'\nrestart-after = '1ms'";
     dir.write("old/s.toml", format!("{SCENARIO}{fault}"));
     let line = format!("sweep old/s.toml --seeds 0..6 {NEVER_ANGRY}");
     has(&dir.line(&line).exits(0).out, &["warning: the fault `idle` never fired"]);
