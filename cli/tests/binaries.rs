@@ -274,6 +274,7 @@ class Handler(BaseHTTPRequestHandler):
 HTTPServer(('', 8080), Handler).serve_forever()";
     dir.write("server.py", server);
     dir.run(&["new", "t", "--command", "/usr/bin/python3 server.py"]).exits(0);
+    has(&dir.read("t/scenario.toml"), &["/usr/bin/python3 ../server.py"]);
     dir.run(&["new", "t", "--command", "true"]).exits(2);
     let http = r#"cluster.client={speaks="http",port=8080,get={request="GET /{key}"},put={request="PUT /{key}",body="{value}"}}"#;
     for client in ["cluster.clients=2", http] {

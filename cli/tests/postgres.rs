@@ -39,9 +39,10 @@ fn each_level_of_postgres_shows_its_own_anomalies() {
 #[test]
 fn power_loss_takes_only_asynchronous_commits_from_postgres() {
     let Some((dir, scenario)) = postgres("postgres-commits") else { return };
+    let crashes = "--set swarm.on=0 --set fault=[{kind='crash',every='2s',restart-after='100ms'}]";
     let run = |commit: &str| {
         dir.line(&format!(
-            "run {scenario} --set swarm.on=0 --set cluster.options.synchronous_commit={commit} --json"
+            "run {scenario} {crashes} --set cluster.options.synchronous_commit={commit} --json"
         ))
     };
     let durable = &run("on").exits(0).json()["report"];

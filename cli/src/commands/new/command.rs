@@ -1,7 +1,7 @@
 //! `seedbed new NAME --command`: a folder with a scenario for an unmodified program, and a client.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Component, Path, PathBuf};
 
 use testbed::scenario::Scenario;
 
@@ -27,7 +27,7 @@ pub(super) fn run(folder: &Path, command: &str, term: &Terminal) -> Result<Exit,
         .split_whitespace()
         .next()
         .is_some_and(|it| it.ends_with("redis-server") || it.ends_with("valkey-server"));
-    let command = anchored(command);
+    let command = anchored(command, folder);
     let fill = |line: &str| match line {
         "name = NAME" => format!("name = {}\n", toml::Value::from(name)),
         "command = COMMAND" => format!("command = {}\n", toml::Value::from(command.as_str())),
@@ -55,13 +55,23 @@ pub(super) fn run(folder: &Path, command: &str, term: &Terminal) -> Result<Exit,
     Ok(Exit::Holds)
 }
 
-/// Makes the paths of files absolute. The user wrote them for the current folder, but a scenario's start at its own.
-fn anchored(command: &str) -> String {
-    let anchor = |(index, word): (usize, &str)| match std::path::absolute(word) {
-        Ok(path) if path.is_file() && (index > 0 || word.contains('/')) => {
-            quoted(&path.display().to_string())
+/// The user wrote the paths of files for the current folder, but a scenario's start at its own.
+fn anchored(command: &str, folder: &Path) -> String {
+    let back = way_back(folder).or_else(|| std::env::current_dir().ok()).unwrap_or_default();
+    let anchor = |(index, word): (usize, &str)| {
+        if Path::new(word).is_file() && (index > 0 || word.contains('/')) {
+            quoted(&back.join(word.trim_start_matches("./")).display().to_string())
+        } else {
+            word.to_owned()
         }
-        _ => word.to_owned(),
     };
     Vec::from_iter(command.split(' ').enumerate().map(anchor)).join(" ")
+}
+
+/// The relative path from a new folder to the current one, if it lies within that. A copy of the project then runs its
+/// own files.
+fn way_back(folder: &Path) -> Option<PathBuf> {
+    let parent = std::path::absolute(folder).ok()?.parent()?.canonicalize().ok()?;
+    let depth = parent.strip_prefix(fs::canonicalize(".").ok()?).ok()?.components().count() + 1;
+    Some(std::iter::repeat_n(Component::ParentDir, depth).collect())
 }
