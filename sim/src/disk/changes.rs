@@ -91,6 +91,13 @@ impl Disk {
         }
     }
 
+    /// A reservation ends within the file's size.
+    pub(crate) fn reserved_up_to(&mut self, file: &SharedInode, end: u64) {
+        if let Some(ext4) = &mut self.ext4 {
+            ext4.reserved_up_to(&mut self.tree, file, end);
+        }
+    }
+
     /// Applies a write that had not completed when the power failed. It may have reached the disk in parts.
     pub(super) fn write_in_flight(&self, file: &mut Inode, offset: u64, data: &[u8]) {
         match &self.ext4 {

@@ -23,7 +23,7 @@ pub enum SyncScope {
 pub(crate) struct Coverage {
     pub(crate) generation: u64,
     pub(crate) pages: Range<usize>,
-    /// The size that the covered data needs.
+    /// The size that ext4 records with the covered data.
     pub(crate) size: u64,
 }
 
@@ -42,12 +42,9 @@ pub(crate) const fn pages_of(bytes: &Range<u64>) -> Range<usize> {
 impl Inode {
     /// Ends the current generation. Returns all changes of these pages so far.
     pub(super) fn cover(&mut self, pages: Range<usize>) -> Coverage {
-        let size = if pages == ALL_PAGES {
-            self.size
-        } else {
-            let dirty = self.undo.iter().map(|record| record.page);
-            let last = dirty.filter(|page| pages.contains(page) && self.has_content(*page)).max();
-            last.map_or(0, |last| self.size.min(((last + 1) * PAGE) as u64))
+        let size = match &self.log {
+            Some(log) if pages != ALL_PAGES => log.size_after_writing(&pages, self.size),
+            _ => self.size,
         };
         Coverage { generation: self.mark(), pages, size }
     }

@@ -78,11 +78,13 @@ impl Inode {
     pub(super) fn settle_sector_faults(&mut self, flushed: &UndoRecord) {
         for bit in 0..SECTORS {
             let sector = (flushed.page * SECTORS + bit) as u64;
-            let Some(faults) = self.sector_faults.as_mut().filter(|_| flushed.sectors & 1 << bit != 0) else {
-                continue;
-            };
-            faults.stuck.remove(&sector);
-            if faults.lost.remove(&sector) {
+            let Some(faults) = &mut self.sector_faults else { return };
+            let has_changed = flushed.sectors & 1 << bit != 0;
+            // ext4 writes whole blocks.
+            if has_changed || self.log.is_some() {
+                faults.stuck.remove(&sector);
+            }
+            if has_changed && faults.lost.remove(&sector) {
                 self.put_back(sector, flushed.before(bit));
             }
         }

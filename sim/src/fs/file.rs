@@ -89,8 +89,13 @@ impl SimFile {
     pub async fn reserve(&self, bytes: Range<u64>, keeps_size: bool) -> Result<(), FsError> {
         self.fs.operation().await;
         self.require_space(|disk, file| disk.reserve(file, &bytes))?;
-        if !keeps_size && bytes.end > self.size() {
+        if keeps_size {
+            return Ok(());
+        }
+        if bytes.end > self.size() {
             self.resize(MetadataChange::SetLen, bytes.end);
+        } else {
+            self.fs.with(|state, node| state.disks[node].reserved_up_to(&self.inode, bytes.end));
         }
         Ok(())
     }

@@ -52,7 +52,7 @@ struct Entry {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Effect {
+pub(super) enum Effect {
     /// The file has the size, and no older data beyond it.
     Resize,
     /// The file has at least the size.
@@ -79,6 +79,11 @@ struct Fill {
     position: u64,
     generation: u64,
     page: usize,
+}
+
+/// The page of the last byte before an offset.
+fn last_page(end: u64) -> usize {
+    (end as usize - 1) / PAGE
 }
 
 impl MetadataLog {
@@ -119,7 +124,12 @@ impl MetadataLog {
         self.entries.iter().filter(|entry| entry.effect == Effect::Resize)
     }
 
-    fn add_entry(&mut self, position: u64, &Coverage { generation, size, .. }: &Coverage, effect: Effect) {
+    pub(super) fn add_entry(
+        &mut self,
+        position: u64,
+        &Coverage { generation, size, .. }: &Coverage,
+        effect: Effect,
+    ) {
         self.entries.push_back(Entry { position, generation, size, effect });
     }
 
@@ -154,6 +164,20 @@ impl MetadataLog {
             SyncScope::Data => self.data_position,
             SyncScope::All => self.data_position.max(self.inode_position),
         }
+    }
+
+    /// The least size on the disk once these pages of a file of this size are written.
+    ///
+    /// Only appends and new blocks move it (`ext4_da_do_write_end`). So a write to an old block can be synced, and still
+    /// lie beyond the size on the disk.
+    pub(crate) fn size_after_writing(&self, pages: &Range<usize>, size: u64) -> u64 {
+        let is_cut_off = |generation: u64, end: u64| {
+            self.resizes().any(|cut| cut.generation > generation && cut.size < end)
+        };
+        let fills = self.fills.iter().filter(|it| !is_cut_off(it.generation, (it.page * PAGE) as u64 + 1));
+        let appends = self.appends.iter().filter(|it| !is_cut_off(it.generation, it.size));
+        let ends = fills.map(|it| ((it.page + 1) * PAGE) as u64).chain(appends.map(|it| it.size));
+        ends.filter(|end| pages.contains(&last_page(*end))).max().map_or(0, |end| end.min(size))
     }
 
     /// Notes that the covered pages and size are durable.
@@ -201,7 +225,7 @@ impl MetadataLog {
         let appends = self.appends.range(..survive);
         let size = appends.clone().map(|append| append.size).fold(self.durable_size, u64::max);
         let ordered = appends.filter(|append| !append.has_block || append.generation > self.exposed_through);
-        let written = BTreeMap::from_iter(ordered.map(|it| ((it.size as usize - 1) / PAGE, it.generation)));
+        let written = BTreeMap::from_iter(ordered.map(|it| (last_page(it.size), it.generation)));
         file.flush_where(|record| written.get(&record.page).is_some_and(|last| record.generation <= *last));
 
         // A truncation zeroes the rest of its last block in place (`ext4_block_truncate_page`), like an overwrite.

@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use contract::Time;
 
+use self::file::Effect;
 use super::flush::{ALL_PAGES, Coverage};
 use super::inode::Inode;
 use super::tree::{DirectoryTree, SharedInode};
@@ -139,6 +140,14 @@ impl Ext4 {
     pub(super) fn resize(&mut self, tree: &mut DirectoryTree, file: &SharedInode, len: u64) {
         file.borrow_mut().resize_logged(len, tree.add_entry(), self.now);
         self.write_backs.push(self.now + WRITE_BACK_AGE, FileVersion::of(file));
+    }
+
+    /// `fallocate` within a file's size still moves the size on the disk, if that lags (`ext4_alloc_file_blocks`).
+    pub(super) fn reserved_up_to(&mut self, tree: &mut DirectoryTree, file: &SharedInode, size: u64) {
+        let version = FileVersion::of(file);
+        let coverage = Coverage { size, ..version.coverage.clone() };
+        file.borrow_mut().log().add_entry(tree.add_entry(), &coverage, Effect::Growth);
+        self.write_backs.push(self.now + WRITE_BACK_AGE, version);
     }
 
     /// `auto_da_alloc`: begins to write a file that replaces older content, if it lacks blocks (`ext4_alloc_da_blocks`).
