@@ -11,6 +11,8 @@ mod cost;
 mod coverage;
 mod dist;
 #[cfg(target_os = "linux")]
+mod ext4;
+#[cfg(target_os = "linux")]
 mod fleet;
 mod histories;
 mod kills;
@@ -61,6 +63,9 @@ enum Chore {
         #[arg(value_enum, default_value_t)]
         of: laws::MeasuredComponent,
     },
+    /// Compare the simulated ext4 with the kernel's, on loop devices. This needs root.
+    #[cfg(target_os = "linux")]
+    Ext4(ext4::Ext4Args),
     /// Check that each kind of fault exposes a planted bug and spares correct code.
     Matrix {
         /// How many seeds.
@@ -168,6 +173,8 @@ fn main() -> ExitCode {
     match Arguments::parse().chore {
         Chore::Matrix { seeds, kinds } => matrix::run(root, seeds, &kinds),
         Chore::Laws { of } => exit_code("laws", laws::run(root, of)),
+        #[cfg(target_os = "linux")]
+        Chore::Ext4(options) => exit_code("ext4", ext4::run(&options)),
         Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
         Chore::Bench { what, runs, rows, against, only, seconds } => {
             let peers = root.join("xtask/peers");
