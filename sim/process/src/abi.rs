@@ -48,6 +48,9 @@ impl Span {
     pub(crate) const NULL: Self = Self { address: 0, len: 0 };
 }
 
+/// The unit of mappings and of the page cache.
+pub(crate) const PAGE_BYTES: u64 = 4096;
+
 /// A struct of seconds and their fraction.
 pub(crate) trait TimeStruct: Pod {
     fn from_nanos(nanos: u64) -> Self;

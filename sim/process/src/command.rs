@@ -14,7 +14,7 @@ use program::Node;
 use crate::calls::FILTER;
 use crate::changes::Changes;
 use crate::descriptor::{Description, DescriptorTable, Object};
-use crate::files::{Content, DATA, MappedFiles, normalize};
+use crate::files::{Content, DATA, MappedFiles, Project, normalize};
 use crate::kernel::Kernel;
 use crate::limits::Excess;
 use crate::observer::{Observation, Observer};
@@ -25,6 +25,8 @@ use crate::trace::{Tracee, core_file};
 
 /// The environment of every command, beside `PATH`. The user's own would make a run depend on their shell.
 const ENVIRONMENT: [(&str, &str); 3] = [("HOME", DATA), ("TZ", "UTC"), ("LANG", "C.UTF-8")];
+/// These ask a program with a terminal for plain text.
+const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
 /// The `PATH` of a command, after the folder of its own program.
 const PATH: &str = "/usr/local/bin:/usr/bin:/bin:/usr/sbin";
 
@@ -38,6 +40,8 @@ pub struct Command {
     pub arguments: Vec<String>,
     /// Variables beside `PATH`, `HOME`, `TZ` and `LANG`, or in their place.
     pub environment: BTreeMap<String, String>,
+    /// Whether its standard output poses as a terminal. Most runtimes then write each line at once (setbuf(3)).
+    pub has_terminal: bool,
 }
 
 impl Command {
@@ -108,6 +112,21 @@ impl Linux {
         self.0.files.reveal(path);
     }
 
+    /// Shows a project to the commands that start from now on, as [`HERE`](crate::HERE).
+    ///
+    /// # Panics
+    /// If the machine has a project already.
+    pub fn mount(&self, project: Project) {
+        self.reveal(project.folder());
+        self.0.files.project.set(project).expect("a machine has at most one project");
+    }
+
+    /// Makes the stores through shared mappings known to the disk. Call it just before the node goes down. Otherwise a
+    /// power loss keeps none of the last second's stores, although Linux may have written them.
+    pub fn collect_stores(&self) {
+        self.0.mappings.collect_stores();
+    }
+
     /// Creates a file and its folders. A relative path lies in `/data`.
     ///
     /// # Errors
@@ -154,17 +173,13 @@ impl Linux {
     /// # Errors
     /// If the program is missing, or the host does not let us trace it.
     pub fn spawn(&self, command: &Command) -> Result<Child, StartError> {
-        let (kernel, path) = (&self.0, command.locate()?);
-        let mut real = std::process::Command::new(&path);
-        let folder = path.parent().unwrap_or(&path).display();
-        real.arg0(&path).args(&command.arguments).env_clear().env("PATH", format!("{folder}:{PATH}"));
-        real.envs(ENVIRONMENT).envs(&command.environment);
-        let tracee = Tracee::spawn(real, &FILTER, Rc::clone(&kernel.page), kernel.random_bytes())?;
-        self.reveal(&path);
-        (kernel.observer)(Observation::HostPath(&path));
-        kernel.observe_image(&tracee);
+        let kernel = &self.0;
+        let tracee = self.start_process(command)?;
         let changes = &kernel.changes;
         let [(input, stdin), (stdout, output), (stderr, errors)] = [(); 3].map(|()| pipe(changes));
+        if command.has_terminal {
+            output.pose_as_terminal();
+        }
         let mut descriptors = DescriptorTable::default();
         descriptors.set(0, Description::new(Object::Reader(input), libc::O_RDONLY), false);
         descriptors.set(1, Description::new(Object::Writer(output), libc::O_WRONLY), false);
@@ -174,6 +189,37 @@ impl Linux {
         Thread::start(kernel, id, Rc::clone(&process), tracee);
         let (stdout, stderr) = (Output(stdout), Output(stderr));
         Ok(Child { stdin: Input(stdin), stdout, stderr, process, changes: changes.clone() })
+    }
+
+    /// The path of a command's program, as guests see it.
+    fn locate(&self, command: &Command) -> Result<String, StartError> {
+        let files = &self.0.files;
+        let on_host = Command::new(files.host_path(&command.program).to_string_lossy(), [""; 0]);
+        let found = on_host.locate()?;
+        self.reveal(&found);
+        (self.0.observer)(Observation::HostPath(&found));
+        let is_disguised = on_host.program != command.program;
+        Ok(if is_disguised { command.program.clone() } else { files.disguise(&found).display().to_string() })
+    }
+
+    fn start_process(&self, command: &Command) -> Result<Tracee, StartError> {
+        let kernel = &self.0;
+        let path = self.locate(command)?;
+        let (folder, _) = path.rsplit_once('/').expect("a located program has an absolute path");
+        let real_path = kernel.files.prepare_exec(&path);
+        let project = kernel.files.project.get().map(Project::folder).filter(|folder| folder.is_dir());
+        let mut real = std::process::Command::new(&real_path);
+        real.arg0(&path).args(&command.arguments).current_dir(project.unwrap_or(Path::new("/")));
+        real.env_clear().env("PATH", format!("{folder}:{PATH}")).envs(ENVIRONMENT);
+        if command.has_terminal {
+            real.envs(PLAIN_TERMINAL);
+        }
+        real.envs(&command.environment);
+        let tracee = Tracee::spawn(real, &FILTER, Rc::clone(&kernel.page), kernel.random_bytes())?;
+        // This fails only if the process has died, which its first resumption reports.
+        let _ = tracee.rename_program(&real_path, &path);
+        kernel.observe_image(&tracee);
+        Ok(tracee)
     }
 
     /// Kills a command's first process, and the others of its group.

@@ -8,7 +8,7 @@ use nix::errno::Errno;
 use nix::libc;
 
 use crate::epoll::Epoll;
-use crate::files::OpenFile;
+use crate::files::{Content, OpenFile};
 use crate::pipe::{Reader, Writer};
 use crate::socket::Socket;
 use crate::thread::Thread;
@@ -104,6 +104,17 @@ impl Description {
 pub(crate) struct Descriptor {
     pub(crate) description: Rc<Description>,
     pub(crate) closes_on_exec: bool,
+}
+
+impl Descriptor {
+    /// Unlike a drop, this may start the write-back of a file.
+    pub(crate) fn close(self) {
+        if let Some(Description { object: Object::File(file), .. }) = Rc::into_inner(self.description)
+            && let Content::Volume(file) = file.content
+        {
+            file.close();
+        }
+    }
 }
 
 #[derive(Clone, Default)]

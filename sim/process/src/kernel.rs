@@ -2,9 +2,9 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::io;
 use std::rc::Rc;
 use std::time::Duration;
-use std::{fs, io};
 
 use nix::libc;
 use program::Node;
@@ -12,10 +12,13 @@ use program::time::{Instant, Sleep, sleep};
 use rand::{Rng, RngCore};
 use rand_chacha::ChaCha8Rng;
 
+use crate::busy::BusyMeter;
 use crate::calls::FutexQueue;
 use crate::changes::Changes;
+use crate::descriptor::Descriptor;
 use crate::files::{FileTree, MappedFiles};
 use crate::limits::{Excess, FILE_BYTES_MAX, MEMORY_BYTES};
+use crate::mappings::Mappings;
 use crate::observer::{Observation, Observer};
 use crate::polling::PollingBrake;
 use crate::process::{Exit, INIT, Process};
@@ -34,7 +37,9 @@ pub(crate) struct Kernel {
     pub(crate) page: Rc<SharedPage>,
     pub(crate) changes: Changes,
     pub(crate) files: FileTree,
+    pub(crate) mappings: Mappings,
     pub(crate) futexes: FutexQueue,
+    pub(crate) busy: RefCell<BusyMeter>,
     pub(crate) brake: PollingBrake,
     pub(crate) unix_names: UnixNames,
     /// The sizes of the segments of System V shared memory. An index is an id.
@@ -63,7 +68,9 @@ impl Kernel {
             page: Rc::new(SharedPage::new()?),
             changes,
             files: FileTree::new(&node, &observer, mapped),
+            mappings: Mappings::default(),
             futexes: FutexQueue::default(),
+            busy: RefCell::default(),
             brake: PollingBrake::default(),
             unix_names: UnixNames::default(),
             segments: RefCell::default(),
@@ -146,7 +153,9 @@ impl Kernel {
             return;
         }
         process.exit.set(Some(exit));
+        let descriptors = std::mem::take(&mut process.state.borrow_mut().descriptors);
         self.kill(process);
+        descriptors.0.into_values().for_each(Descriptor::close);
         self.files.unlock_all(process.id);
         let mut processes = self.processes.borrow_mut();
         processes
@@ -164,11 +173,11 @@ impl Kernel {
 
     /// Reports the files that the real kernel has mapped for a new image: the program and its loader.
     pub(crate) fn observe_image(&self, tracee: &Tracee) {
-        let maps = fs::read_to_string(tracee.proc_entry("maps")).unwrap_or_default();
-        let paths = maps.lines().filter_map(|line| line.find('/').map(|at| &line[at..]));
-        paths
-            .filter(|path| !path.starts_with("/memfd:"))
-            .for_each(|path| (self.observer)(Observation::HostPath(path.as_ref())));
+        for region in tracee.regions() {
+            if region.name.starts_with('/') && !region.is_of_supervisor() {
+                (self.observer)(Observation::HostPath(region.name.as_ref()));
+            }
+        }
     }
 
     /// The limit on memory or on files that the machine has passed.
@@ -209,9 +218,7 @@ impl Kernel {
             thread.tracee.reap();
             self.forget(thread);
         }
-        let mut state = process.state.borrow_mut();
-        state.descriptors.0.clear();
-        state.mappings.clear();
+        process.state.borrow_mut().descriptors.0.clear();
     }
 
     /// Ends the task of a thread that is gone.

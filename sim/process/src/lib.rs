@@ -8,6 +8,7 @@
 //! | `/data` | the node's simulated disk |
 //! | `/tmp`, `/dev/shm` | memory that a restart empties |
 //! | `/proc`, `/sys`, `/dev`, names of users and hosts | a few fixed files |
+//! | [`HERE`] | the folder of a [`Project`], read-only |
 //! | any other path | the host's files, read-only |
 //! | TCP and UDP over IPv4 | [`program::net`] |
 //! | clocks, `RDTSC`, random bytes | the machine's clocks and the seed |
@@ -37,14 +38,17 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 mod abi;
+mod busy;
 mod calls;
 mod changes;
 mod command;
 mod descriptor;
 mod epoll;
 mod files;
+mod gap;
 mod kernel;
 mod limits;
+mod mappings;
 mod observer;
 mod pipe;
 mod polling;
@@ -55,7 +59,8 @@ mod thread;
 mod trace;
 
 pub use command::{Child, Command, Input, Linux, Output, StartError};
-pub use files::{DATA, MappedFiles};
+pub use files::{DATA, HERE, MappedFiles, Project};
+pub use gap::Gap;
 pub use limits::Excess;
 pub use observer::{Observation, Observer};
 pub use process::Exit;

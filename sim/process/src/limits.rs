@@ -30,4 +30,9 @@ pub enum Excess {
     Files(u64),
     /// A real process died unexpectedly, for example because the host ran out of memory.
     ProcessLost,
+    /// The machine has computed for ten seconds, while simulated time has hardly passed.
+    Busy {
+        /// The id of the thread that computed last.
+        thread: i32,
+    },
 }

@@ -6,6 +6,8 @@ use std::rc::Rc;
 
 use sim::fault::FileCall;
 
+use crate::gap::Gap;
+
 /// Something that a guest has done.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
@@ -44,6 +46,17 @@ pub enum Observation<'a> {
     Progress,
     /// It made this call, which failed with `ENOSYS`.
     UnsupportedCall(&'a str),
+    /// A sync of the pages of a range begins. It ends as any other sync.
+    RangeSyncBegins {
+        /// See [`sim::SimFile::id`].
+        file: u64,
+        /// The position of the first byte.
+        offset: u64,
+        /// The number of bytes.
+        len: u64,
+    },
+    /// It has asked for a part of Linux that this crate lacks. That includes each unsupported call.
+    Gap(&'a Gap),
 }
 
 /// Takes the observations of one machine.

@@ -17,6 +17,7 @@ struct Buffer {
     bytes: RefCell<VecDeque<u8>>,
     has_no_writer: Cell<bool>,
     has_no_reader: Cell<bool>,
+    is_terminal: Cell<bool>,
     /// Counts the events that wake an edge-triggered reader, and those that wake such a writer.
     arrivals: Cell<u64>,
     openings: Cell<u64>,
@@ -94,6 +95,15 @@ impl Reader {
 }
 
 impl Writer {
+    /// Makes guests take this end for a terminal.
+    pub(crate) fn pose_as_terminal(&self) {
+        self.0.is_terminal.set(true);
+    }
+
+    pub(crate) fn is_terminal(&self) -> bool {
+        self.0.is_terminal.get()
+    }
+
     /// Appends as much as fits. A write of at most `PIPE_BUF` bytes is never split.
     pub(crate) fn write(&self, bytes: &[u8]) -> nix::Result<usize> {
         let len = bytes.len().min(self.0.room());

@@ -3,14 +3,13 @@
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt;
-use std::ops::Range;
-use std::rc::Rc;
 
 use nix::sys::signal::Signal;
 
 use crate::abi::Limit;
-use crate::descriptor::{Description, DescriptorTable};
+use crate::descriptor::DescriptorTable;
 use crate::files::DATA;
+use crate::mappings::StoreTraps;
 use crate::signal::{PendingSignals, SignalAction};
 
 /// The parent of a command's first process, and of orphans.
@@ -55,18 +54,10 @@ impl fmt::Display for Exit {
     }
 }
 
-/// A shared, writable mapping of a file.
-#[derive(Clone)]
-pub(crate) struct SharedMapping {
-    pub(crate) bytes: Range<u64>,
-    pub(crate) description: Rc<Description>,
-}
-
 /// The part of a process that `fork` copies.
 #[derive(Clone)]
 pub(crate) struct Inheritance {
     pub(crate) descriptors: DescriptorTable,
-    pub(crate) mappings: Vec<SharedMapping>,
     pub(crate) directory: String,
     pub(crate) group: i32,
     pub(crate) umask: u64,
@@ -78,8 +69,8 @@ pub(crate) struct Inheritance {
 
 impl Inheritance {
     pub(crate) fn new(descriptors: DescriptorTable, group: i32) -> Self {
-        let (mappings, actions, limits) = Default::default();
-        Self { descriptors, mappings, directory: DATA.to_owned(), group, umask: 0o022, actions, limits }
+        let (actions, limits) = Default::default();
+        Self { descriptors, directory: DATA.to_owned(), group, umask: 0o022, actions, limits }
     }
 }
 
@@ -87,6 +78,7 @@ pub(crate) struct Process {
     pub(crate) id: i32,
     pub(crate) parent: Cell<i32>,
     pub(crate) state: RefCell<Inheritance>,
+    pub(crate) traps: RefCell<StoreTraps>,
     pub(crate) signals: PendingSignals,
     /// The next SIGALRM on the monotonic clock, and its period.
     pub(crate) alarm: Cell<Option<(u64, u64)>>,
@@ -102,11 +94,16 @@ impl Process {
             id,
             parent: Cell::new(parent),
             state: RefCell::new(state),
+            traps: RefCell::default(),
             signals,
             alarm,
             has_new_image,
             exit,
         }
+    }
+
+    pub(crate) fn fork(&self, id: i32) -> Self {
+        Self { traps: self.traps.clone(), ..Self::new(id, self.id, self.state.borrow().clone()) }
     }
 
     pub(crate) fn action(&self, signal: i32) -> SignalAction {

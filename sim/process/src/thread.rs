@@ -11,8 +11,10 @@ use std::time::Duration;
 use nix::libc;
 
 use crate::calls;
+use crate::gap::Gap;
 use crate::kernel::Kernel;
 use crate::limits::{Excess, SPIN_MAX};
+use crate::observer::{Observation, Observer};
 use crate::process::{Exit, Process};
 use crate::signal::{Disposition, PendingSignals, Signal, bit};
 use crate::trace::{Stop, Tracee, WATCHDOG_PERIOD};
@@ -37,6 +39,8 @@ pub(crate) struct Thread {
     pub(crate) empty_polls: Cell<u32>,
     /// How many tiny sleeps it has had since its latest call that was no sleep, futex or wait for events.
     pub(crate) naps: Cell<u32>,
+    /// The probe that has failed in its latest call.
+    pub(crate) failed_probe: Cell<Option<Gap>>,
     has_ended: Cell<bool>,
     waker: RefCell<Option<Waker>>,
 }
@@ -54,6 +58,7 @@ impl Thread {
             is_zombie,
             empty_polls,
             naps,
+            failed_probe: Cell::new(None),
             has_ended,
             waker,
         });
@@ -91,10 +96,14 @@ impl Thread {
             }
             let waited = std::mem::take(&mut parked);
             match kernel.with_clocks(|| self.compute(kernel, std::mem::take(&mut fault), !waited.is_zero())) {
+                Ok(Stop::Call { .. }) if kernel.busy.borrow().is_exceeded() => {
+                    kernel.halt(Excess::Busy { thread: self.id })
+                }
                 Ok(Stop::Call { number, arguments }) => {
                     calls::answer(kernel, self, number, arguments).await;
                     kernel.count_work(0);
                 }
+                Ok(Stop::Fault(libc::SIGSEGV)) if kernel.mappings.admit_store(self) == Ok(true) => {}
                 // A fault is fatal unless a handler can run at once.
                 Ok(Stop::Fault(signal)) if self.can_handle(signal) => fault = signal,
                 Ok(Stop::Fault(signal)) => return Some(Exit::Signal(signal)),
@@ -125,7 +134,18 @@ impl Thread {
             let found = is_examined.then(|| self.tracee.park()).transpose()?.flatten();
             (stop, computed) = (found.map_or_else(|| self.tracee.run(0), Ok)?, computed + WATCHDOG_PERIOD);
         }
+        // A spin lock uses CPU time until it is recognised, but that is no work of the guest.
+        if !computed.is_zero() && !matches!(stop, Stop::Spin(_)) {
+            kernel.busy.borrow_mut().add(computed, kernel.now());
+        }
         Ok(stop)
+    }
+
+    pub(crate) fn report_gap(&self, observer: &Observer, gap: Gap) {
+        observer(Observation::Gap(&gap));
+        if gap.is_probe && gap.error.is_some() {
+            self.failed_probe.set(Some(gap));
+        }
     }
 
     fn can_handle(&self, signal: i32) -> bool {

@@ -1,5 +1,6 @@
 """Makes system calls in the current folder and on loopback, and prints each result or error number."""
 
+import ctypes
 import errno
 import fcntl
 import mmap
@@ -226,5 +227,39 @@ def processes() -> None:
     show("futex wake", event.wait)
 
 
-for family in (files, pipes, listeners, streams, datagrams, processes):
+def mappings() -> None:
+    libc = ctypes.CDLL(None, use_errno=True)
+    libc.syscall.restype = ctypes.c_long
+    numbers = {"mmap": 9, "mprotect": 10, "munmap": 11, "msync": 26, "fallocate": 285}
+    page, asynchronous, synchronous = 4096, 1, 4
+
+    def call(name: str, *arguments: int) -> int:
+        result: int = libc.syscall(numbers[name], *map(ctypes.c_long, arguments))
+        if result == -1:
+            raise OSError(ctypes.get_errno(), name)
+        return result
+
+    file = os.open("mapped", os.O_RDWR | os.O_CREAT)
+    reader = os.open("mapped", os.O_RDONLY)
+    os.ftruncate(file, 3 * page)
+    show("blocks of a hole", lambda: os.fstat(file).st_blocks)
+    view, read_only = (call("mmap", 0, 3 * page, mmap.PROT_READ, mmap.MAP_SHARED, it, 0) for it in (file, reader))
+    show("mprotect of a reader", lambda: call("mprotect", read_only, page, mmap.PROT_WRITE))
+    show("mprotect", lambda: call("mprotect", view, page, mmap.PROT_WRITE))
+    ctypes.memmove(view, b"stored", 6)
+    call("mprotect", view, page, mmap.PROT_READ)
+    show("read of a store", lambda: os.pread(file, 6, 0))
+    show("msync unaligned", lambda: call("msync", view + 1, 1, synchronous))
+    show("msync both ways", lambda: call("msync", view, 1, synchronous | asynchronous))
+    show("msync unknown flag", lambda: call("msync", view, 1, 8))
+    show("msync of nothing", lambda: call("msync", view, 0, synchronous))
+    call("munmap", view + page, page)
+    show("msync over a gap", lambda: call("msync", view, 3 * page, synchronous))
+    show("fallocate nothing", lambda: call("fallocate", file, 0, 0, 0))
+    show("fallocate of a reader", lambda: call("fallocate", reader, 0, 0, 1))
+    show("fallocate keeps the size", lambda: (call("fallocate", file, 1, 0, 9 * page), os.fstat(file).st_size))
+    show("append once", lambda: (os.pwritev(file, [b"x"], 0, os.RWF_APPEND), os.fstat(file).st_size))
+
+
+for family in (files, mappings, pipes, listeners, streams, datagrams, processes):
     family()

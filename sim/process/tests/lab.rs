@@ -54,6 +54,7 @@ impl Lab {
         let disk = DiskConfig { persistence: Persistence::Ext4Ordered, ..disk };
         let mut settings = WorldSettings::default();
         settings.linux = true;
+        settings.sparse_files = true;
         let config = WorldConfig { seed: Seed(seed), nodes: 2, net, disk, ..WorldConfig::default() };
         let (world, shared) = (World::with_settings(&config, &settings), Shared::new(Seed(seed), 2, 0));
         let mut lab = Self { world, shared, machines: Vec::new(), poll_slack: Duration::ZERO };

@@ -5,5 +5,6 @@
 mod conformance;
 mod guards;
 mod lab;
+mod ranges;
 mod table;
 mod world;

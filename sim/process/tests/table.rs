@@ -50,13 +50,15 @@ os.kill(os.getpid(), signal.SIGCHLD)";
 fn only_announced_effects_on_the_disk_are_fault_points() {
     let Some(lab) = Lab::new(1) else { return };
     let script = "
-import mmap, os
+import ctypes, mmap, os
 f = os.open('a', os.O_RDWR | os.O_CREAT | os.O_TRUNC)
 os.write(f, b'x')
 os.ftruncate(f, 9)
 os.fsync(f)
 mmap.mmap(f, 9).flush()
 os.sync()
+ctypes.CDLL(None).syncfs(f)
+os.pwritev(f, [b'x'], 0, os.RWF_DSYNC)
 os.mkdir('/tmp/elsewhere')
 os.rename('a', 'b')
 os.fsync(os.open('.', os.O_RDONLY))
@@ -65,6 +67,11 @@ os.unlink('b')";
         "create /data/a",
         "write /data/a",
         "resize /data/a",
+        "sync /data/a",
+        "sync /data/a",
+        "sync /data",
+        "sync /data",
+        "write /data/a",
         "sync /data/a",
         "rename /data/b",
         "sync-folder /data",
@@ -94,7 +101,7 @@ fn native_calls_do_not_stop() {
         "import mmap, os\nmmap.mmap(-1, 12345)\nmmap.mmap(os.open('/dev/zero', os.O_RDWR), 54321)",
     );
     assert!(trace.contains("mmap(0, 54321,"), "the mapping of a file should stop");
-    for native in ["mmap(0, 12345,", "munmap(", "brk("] {
+    for native in ["mmap(0, 12345,", "munmap(", "brk(", "mprotect("] {
         assert!(!trace.contains(native), "{native} should not stop");
     }
 }

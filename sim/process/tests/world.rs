@@ -75,7 +75,12 @@ print(open('written').read(), os.path.exists('named'))";
     let Some(killed) = after(0, false) else { return };
     assert_eq!(killed, ["new new new", "new True"]);
     let crashed = Vec::from_iter((0..8).filter_map(|seed| after(seed, true)));
-    assert!(crashed.iter().all(|lines| lines[0] == "new new old"), "{crashed:?}");
+    let first_lines = BTreeSet::from_iter(crashed.iter().map(|lines| lines[0].as_str()));
+    assert_eq!(
+        first_lines,
+        ["new new new", "new new old"].into(),
+        "an unsynced store may reach the disk, or not"
+    );
     assert!(
         ["old", "False"].iter().all(|loss| crashed.iter().any(|lines| lines[1].contains(loss))),
         "{crashed:?}"

@@ -6,22 +6,24 @@ use nix::errno::Errno;
 use nix::libc;
 
 use super::arguments::{Fd, Flags, Variadic};
+use super::terminal::TerminalRequest;
 use super::{Call, Exception, Reply};
 use crate::abi::Ptr;
 use crate::descriptor::{Counter, DESCRIPTORS_MAX, Descriptor, Object};
 use crate::files::{Content, LockOwner, OpenFile};
+use crate::gap::Feature;
 use crate::pipe::{CAPACITY, pipe};
 
 impl Call<'_> {
     pub(super) fn close(&self, descriptor: Fd) -> Reply {
         let closed = self.thread.process.state.borrow_mut().descriptors.0.remove(&descriptor.0);
+        let closed = closed.ok_or(Errno::EBADF)?;
         // Closing any descriptor of a file releases all record locks that the process has on it.
-        if let Object::File(OpenFile { content: Content::Volume(file), .. }) =
-            &closed.ok_or(Errno::EBADF)?.description.object
-        {
+        if let Object::File(OpenFile { content: Content::Volume(file), .. }) = &closed.description.object {
             file.inode.locks.borrow_mut().unlock(LockOwner::Process(self.thread.process.id), 0..u64::MAX);
             self.kernel.changes.announce();
         }
+        closed.close();
         Ok(0)
     }
 
@@ -97,6 +99,9 @@ impl Call<'_> {
             }
             libc::F_GETFL => Ok(description.flags.get() as u64),
             libc::F_SETFL => {
+                if argument.int() & libc::O_ASYNC != 0 {
+                    self.ignores(Feature::SignalDrivenIo);
+                }
                 description.flags.update(|flags| flags & !SETTABLE | argument.int() & SETTABLE);
                 Ok(0)
             }
@@ -124,7 +129,10 @@ impl Call<'_> {
             (libc::FIONREAD, Object::Socket(socket)) => {
                 self.put(argument.pointer(), socket.available() as u32)
             }
-            _ => Err(Errno::ENOTTY.into()),
+            (_, object) if let Some(request) = TerminalRequest::decode(request) => {
+                self.ask_terminal(object, request, argument)
+            }
+            _ => Err(Exception::Lacks(Feature::Ioctl(request), Errno::ENOTTY)),
         }
     }
 

@@ -19,7 +19,7 @@ pub(super) trait Target {
 /// All files of the node's disk.
 pub(super) struct WholeDisk;
 
-/// The files that have a shared, writable mapping in this memory.
+/// The files that have a shared mapping in this memory.
 pub(super) struct Mapped(pub(super) Span);
 
 /// The file of a Unix socket with this name.
@@ -49,8 +49,9 @@ impl Target for WholeDisk {
 
 impl Target for Mapped {
     fn announce(self, call: &Call<'_>, effect: FileCall) {
-        for mapping in call.shared_mappings(self.0) {
-            call.announce_open_file(effect, &mapping.description);
+        let Ok(content) = call.memory_content(self.0) else { return };
+        for range in content.shared {
+            call.announce_path(effect, &range.mapped.path);
         }
     }
 }
@@ -77,7 +78,7 @@ impl Call<'_> {
         self.announce_path(if is_folder { FileCall::SyncFolder } else { effect }, &file.path);
     }
 
-    fn announce_path(&self, effect: FileCall, path: &str) {
+    pub(super) fn announce_path(&self, effect: FileCall, path: &str) {
         let path = normalize(path);
         if std::path::Path::new(&path).starts_with(DATA) {
             (self.kernel.observer)(Observation::Intends {

@@ -1,16 +1,19 @@
 //! Calls on open files, other than reading and writing.
 
 use std::mem::offset_of;
+use std::ops::Range;
 
 use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::errno::Errno;
 use nix::libc;
+use sim::SyncScope;
 
 use super::arguments::{Fd, Flags};
-use super::{Call, Patience, Reply};
+use super::{Call, Exception, Patience, Reply};
 use crate::abi::{Ptr, Span};
 use crate::descriptor::{Description, Object};
-use crate::files::{Content, Lock, LockOwner, Metadata, OpenFile, Place, VolumeFile};
+use crate::files::{Content, Lock, LockOwner, Metadata, OpenFile, Place, VolumeFile, WHOLE_FILE};
+use crate::gap::Feature;
 
 /// `struct linux_dirent64` of `include/linux/dirent.h`, up to its name.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -91,38 +94,64 @@ impl Call<'_> {
         self.scatter(&[buffer], &bytes)
     }
 
-    pub(super) async fn sync(&self, descriptor: Fd) -> Reply {
+    pub(super) async fn sync(&self, descriptor: Fd, scope: SyncScope) -> Reply {
         let description = self.description(descriptor)?;
         let Object::File(file) = &description.object else { return Err(Errno::EINVAL.into()) };
         match (&file.content, self.kernel.files.place(&file.path)) {
-            (Content::Volume(file), _) => file.sync().await?,
+            (Content::Volume(file), _) => self.sync_range(file, WHOLE_FILE, scope).await?,
             (Content::Directory(_), Place::Volume(volume, within)) => volume.sync_directory(&within).await?,
             _ => {}
         }
         Ok(0)
     }
 
+    pub(super) async fn sync_range(
+        &self,
+        file: &VolumeFile,
+        bytes: Range<u64>,
+        scope: SyncScope,
+    ) -> nix::Result<()> {
+        let synced = file.sync(bytes, scope).await;
+        self.kernel.mappings.after_sync();
+        synced
+    }
+
     pub(super) async fn sync_all(&self) -> Reply {
-        Ok(self.kernel.files.disk().sync_all().await.map(|()| 0)?)
+        let synced = self.kernel.files.disk().sync_all().await;
+        self.kernel.mappings.after_sync();
+        Ok(synced.map(|()| 0)?)
     }
 
-    /// Programs fall back to writing zeros if the file system lacks a mode.
-    pub(super) async fn allocate(&self, descriptor: Fd, mode: Flags, end: u64) -> Reply {
-        if mode == Flags::NONE {
-            self.resize(descriptor, end, false).await
-        } else {
-            Err(Errno::EOPNOTSUPP.into())
+    pub(super) async fn sync_file_system(&self, descriptor: Fd) -> Reply {
+        if self.is_on_disk(descriptor)? { self.sync_all().await } else { Ok(0) }
+    }
+
+    pub(super) fn is_on_disk(&self, descriptor: Fd) -> Result<bool, Exception> {
+        let description = self.description(descriptor)?;
+        Ok(matches!(&description.object, Object::File(file) if self.kernel.files.is_on_disk(&file.path)))
+    }
+
+    pub(super) async fn allocate(&self, descriptor: Fd, mode: Flags, offset: u64, len: u64) -> Reply {
+        let description = self.description(descriptor)?;
+        if (offset as i64) < 0 || len as i64 <= 0 {
+            return Err(Errno::EINVAL.into());
         }
+        if mode.has(!libc::FALLOC_FL_KEEP_SIZE) {
+            return Err(Exception::Lacks(Feature::AllocationMode, Errno::EOPNOTSUPP));
+        }
+        if !description.has(libc::O_ACCMODE) {
+            return Err(Errno::EBADF.into());
+        }
+        self.kernel.settle_space();
+        let file = on_volume(&description).ok_or(Errno::ENODEV)?;
+        file.reserve(offset..offset + len, mode.has(libc::FALLOC_FL_KEEP_SIZE)).await?;
+        Ok(0)
     }
 
-    /// `ftruncate`, or `fallocate` if the file must not shrink.
-    pub(super) async fn resize(&self, descriptor: Fd, len: u64, may_shrink: bool) -> Reply {
+    pub(super) async fn resize(&self, descriptor: Fd, len: u64) -> Reply {
         let description = self.description(descriptor)?;
         let file = on_volume(&description).filter(|_| description.has(libc::O_ACCMODE) && len as i64 >= 0);
-        let file = file.ok_or(Errno::EINVAL)?;
-        if may_shrink || len > file.size() {
-            file.resize(len).await?;
-        }
+        file.ok_or(Errno::EINVAL)?.resize(len).await?;
         Ok(0)
     }
 
@@ -197,7 +226,7 @@ impl Call<'_> {
     }
 }
 
-pub(super) fn on_volume(description: &Description) -> Option<&VolumeFile> {
+fn on_volume(description: &Description) -> Option<&VolumeFile> {
     if let Object::File(OpenFile { content: Content::Volume(file), .. }) = &description.object {
         Some(file)
     } else {

@@ -5,13 +5,16 @@ use std::os::unix::fs::FileExt;
 use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::errno::Errno;
 use nix::libc;
+use sim::SyncScope;
+use sim::fault::FileCall;
 
 use super::arguments::{Array, Fd, Flags, Slot};
 use super::{Call, Exception, Patience, Reply};
 use crate::abi::Span;
-use crate::descriptor::{Counter, Description, Object};
+use crate::descriptor::{Counter, Object};
 use crate::files::{Content, OpenFile, host_errno};
 use crate::signal::Signal;
+use crate::thread::CALL_NANOS;
 
 /// The most bytes that one call moves. A longer one is short, as it is on Linux above 2 GiB.
 const TRANSFER_BYTES_MAX: u64 = 64 << 20;
@@ -51,6 +54,7 @@ impl Call<'_> {
     }
 
     pub(super) fn gather(&self, vectors: &[Span]) -> nix::Result<Vec<u8>> {
+        self.kernel.busy.borrow_mut().note_transfer();
         let mut bytes = Vec::new();
         let total = total_len(vectors);
         for Span { address, len } in vectors {
@@ -61,11 +65,12 @@ impl Call<'_> {
 
     /// Spreads bytes over the buffers, and returns their number.
     pub(super) fn scatter(&self, vectors: &[Span], bytes: &[u8]) -> Reply {
+        self.kernel.busy.borrow_mut().note_transfer();
         let mut rest = bytes;
         for Span { address, len } in vectors {
             let part = rest.split_off(..rest.len().min(*len as usize)).unwrap_or_default();
             if !part.is_empty() {
-                self.tracee.write(*address, part)?;
+                self.write_memory(*address, part)?;
             }
         }
         Ok(bytes.len() as u64)
@@ -127,10 +132,36 @@ impl Call<'_> {
     }
 
     pub(super) async fn write(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>) -> Reply {
+        self.write_as(descriptor, vectors, offset, Flags::NONE).await
+    }
+
+    /// `pwritev2`. Each of its flags stands for one of `open`, and the offset -1 for the file's position (readv(2)).
+    pub(super) async fn write_with_flags(
+        &self,
+        descriptor: Fd,
+        vectors: &[Span],
+        offset: u64,
+        flags: Flags,
+    ) -> Reply {
+        if flags.has(!(libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_APPEND | libc::RWF_HIPRI)) {
+            return Err(Exception::Unsupported(Some("rare flags")));
+        }
+        let flag = |own, of_open| if flags.has(own) { of_open } else { 0 };
+        let added = flag(libc::RWF_DSYNC, libc::O_DSYNC)
+            | flag(libc::RWF_SYNC, libc::O_SYNC)
+            | flag(libc::RWF_APPEND, libc::O_APPEND);
+        self.write_as(descriptor, vectors, (offset != u64::MAX).then_some(offset), Flags(added)).await
+    }
+
+    /// Writes as if the file were opened with further flags.
+    async fn write_as(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>, added: Flags) -> Reply {
         let description = self.description(descriptor)?;
         match &description.object {
             _ if description.flags.get() & libc::O_ACCMODE == libc::O_RDONLY => Err(Errno::EBADF.into()),
-            Object::File(file) => self.write_file(&description, file, self.gather(vectors)?, offset).await,
+            Object::File(file) => {
+                let flags = Flags(description.flags.get() | added.0);
+                self.write_file(flags, file, self.gather(vectors)?, offset).await
+            }
             _ if offset.is_some() => Err(Errno::ESPIPE.into()),
             Object::Writer(pipe) => {
                 let bytes = self.gather(vectors)?;
@@ -147,13 +178,7 @@ impl Call<'_> {
         }
     }
 
-    async fn write_file(
-        &self,
-        description: &Description,
-        file: &OpenFile,
-        bytes: Vec<u8>,
-        offset: Option<u64>,
-    ) -> Reply {
+    async fn write_file(&self, flags: Flags, file: &OpenFile, bytes: Vec<u8>, offset: Option<u64>) -> Reply {
         let len = bytes.len() as u64;
         let Content::Volume(on_volume) = &file.content else { return Ok(len) };
         if len == 0 {
@@ -161,14 +186,21 @@ impl Call<'_> {
         }
         // On Linux, `O_APPEND` wins over the offset of `pwrite`.
         let choose =
-            |size| if description.has(libc::O_APPEND) { size } else { offset.unwrap_or(file.position.get()) };
+            |size| if flags.has(libc::O_APPEND) { size } else { offset.unwrap_or(file.position.get()) };
+        self.kernel.settle_space();
         let written = on_volume.write(choose, bytes, self.kernel.wall()).await?;
         self.kernel.count_work(len);
         if offset.is_none() {
             file.position.set(written.end);
         }
-        if description.has(libc::O_DSYNC) {
-            on_volume.sync().await?;
+        if flags.has(libc::O_DSYNC) {
+            // A fault that waits for a sync strikes between the two halves of the call.
+            self.announce_path(FileCall::Sync, &file.path);
+            self.kernel.delay(CALL_NANOS).await;
+            // Only the written range is synced (`generic_write_sync` in `include/linux/fs.h`).
+            let scope =
+                if flags.has(libc::O_SYNC & !libc::O_DSYNC) { SyncScope::All } else { SyncScope::Data };
+            self.sync_range(on_volume, written.clone(), scope).await?;
         }
         Ok(written.end - written.start)
     }

@@ -9,6 +9,7 @@ use super::io::total_len;
 use super::{Call, Exception, Reply};
 use crate::abi::{Limit, Ptr, SECOND, Span};
 use crate::descriptor::DESCRIPTORS_MAX;
+use crate::gap::Feature;
 use crate::limits::MEMORY_BYTES;
 use crate::trace::USER_ID;
 
@@ -123,8 +124,12 @@ impl Call<'_> {
     pub(super) fn prctl(&self, option: i32) -> Reply {
         match option {
             libc::PR_SET_NAME | libc::PR_GET_NAME => Err(Exception::Native),
-            libc::PR_SET_PDEATHSIG | libc::PR_SET_TIMERSLACK | libc::PR_SET_DUMPABLE => Ok(0),
-            _ => Err(Errno::EINVAL.into()),
+            libc::PR_SET_PDEATHSIG => {
+                self.ignores(Feature::ProcessOption(option));
+                Ok(0)
+            }
+            libc::PR_SET_TIMERSLACK | libc::PR_SET_DUMPABLE => Ok(0),
+            _ => Err(Exception::Lacks(Feature::ProcessOption(option), Errno::EINVAL)),
         }
     }
 }

@@ -23,7 +23,7 @@ fn page_of_system_calls_is_up_to_date() {
 fn page() -> String {
     let emulated = grouped(|title, row| (row.status == Status::Emulated).then(|| title.to_owned()));
     let native = list(|row| match row.status {
-        Status::Native => Some(None),
+        Status::Native | Status::Watched => Some(None),
         _ => row.marks.iter().find_map(|mark| match *mark {
             Mark::NativeIf { flag, .. } => Some(Some(flag)),
             _ => None,
@@ -68,7 +68,7 @@ These succeed and change nothing. Those on files first check the path or the des
 {accepted}
 ## Refused
 
-These always fail. The summary does not name them.
+These always fail. The summary lists them as [not offered](binaries.md#what-a-program-sees).
 
 | Error | Reason | Calls |
 |---|---|---|
@@ -76,6 +76,7 @@ These always fail. The summary does not name them.
 ## Effects on the disk
 
 A fault can [wait for a call](faults.md#before-a-system-call) on the node's disk. The sync of a folder counts as `sync-folder`.
+A write with `O_SYNC`, `O_DSYNC`, `RWF_SYNC` or `RWF_DSYNC` is a `write` and then a `sync`.
 
 | `before` | Waits for | Misses |
 |---|---|---|

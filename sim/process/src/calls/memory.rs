@@ -1,21 +1,34 @@
 //! Mappings of files, and shared memory. Anonymous mappings never stop a guest.
 
+use std::ops::Range;
 use std::rc::Rc;
 
 use nix::errno::Errno;
 use nix::libc;
+use sim::SyncScope;
 use syscalls::Sysno;
 
 use super::arguments::{Fd, Flags};
-use super::file_io::on_volume;
-use super::{Call, Reply};
-use crate::abi::Span;
+use super::{Call, Exception, Reply};
+use crate::abi::{PAGE_BYTES, Ptr, Span};
 use crate::descriptor::Object;
 use crate::files::{Content, OpenFile};
-use crate::process::SharedMapping;
+use crate::mappings::MappedFile;
 
 /// The descriptor -1.
 const NO_FILE: u64 = u64::MAX;
+
+/// A range of a file that is mapped as shared.
+pub(super) struct SharedRange {
+    pub(super) mapped: Rc<MappedFile>,
+    bytes: Range<u64>,
+}
+
+/// The things that lie in a range of memory.
+pub(super) struct MemoryContent {
+    pub(super) shared: Vec<SharedRange>,
+    unmapped_bytes: u64,
+}
 
 impl Call<'_> {
     pub(super) async fn mmap(
@@ -27,7 +40,7 @@ impl Call<'_> {
         offset: u64,
     ) -> Reply {
         let description = self.description(descriptor)?;
-        let Object::File(OpenFile { content, .. }) = &description.object else {
+        let Object::File(OpenFile { content, path, .. }) = &description.object else {
             return Err(Errno::ENODEV.into());
         };
         let stores = flags.has(libc::MAP_SHARED) && protection.has(libc::PROT_WRITE);
@@ -36,22 +49,41 @@ impl Call<'_> {
             return Err(Errno::EACCES.into());
         }
         let arguments = [range.address, range.len, protection.register(), flags.register(), NO_FILE, offset];
-        let start = match content {
-            Content::Host(file) => self.tracee.map(file, false, arguments)?,
-            Content::Volume(file) => self.tracee.map(&*file.mirror(stores).await?, stores, arguments)?,
-            Content::Zero => self.map_anonymous(range, protection, flags)?,
+        let file = match content {
+            Content::Volume(file) => file,
+            Content::Host(file) => return Ok(self.tracee.map(file, false, arguments)?),
+            Content::Zero => return self.map_anonymous(range, protection, flags),
             _ => return Err(Errno::ENODEV.into()),
         };
-        let mappings = &mut self.thread.process.state.borrow_mut().mappings;
-        // `munmap` does not stop a guest, so a mapping is forgotten only when another takes its place.
-        mappings.retain(|old| !(start <= old.bytes.start && old.bytes.end <= start + range.len));
-        if stores {
-            mappings.push(SharedMapping {
-                bytes: start..start + range.len,
-                description: Rc::clone(&description),
+        let mirror = file.ensure_mirror().await?;
+        // The descriptor decides whether `mprotect` may allow stores later.
+        let is_shared = flags.has(libc::MAP_SHARED) && access == libc::O_RDWR;
+        let map = || {
+            let start = self.tracee.map(&mirror.memory, is_shared, arguments);
+            self.kernel.add_mapping(MappedFile {
+                path: path.clone(),
+                file: file.without_locks(),
+                mirror,
+                is_shared,
             });
+            start
+        };
+        Ok(self.kernel.mappings.remap(self.thread, map)?)
+    }
+
+    pub(super) fn mprotect(&self, range: Span, protection: Flags) -> Reply {
+        self.remap(Sysno::mprotect, [range.address, range.len, protection.register(), 0, 0, 0])
+    }
+
+    pub(super) fn mremap(&self, range: Span, new_len: u64, flags: Flags, new_start: Ptr<u8>) -> Reply {
+        self.remap(Sysno::mremap, [range.address, range.len, new_len, flags.register(), new_start.address, 0])
+    }
+
+    fn remap(&self, number: Sysno, arguments: [u64; 6]) -> Reply {
+        if self.kernel.mappings.is_empty() {
+            return Err(Exception::Native);
         }
-        Ok(start)
+        Ok(self.kernel.mappings.remap(self.thread, || self.tracee.call(number, arguments))?)
     }
 
     fn map_anonymous(&self, range: Span, protection: Flags, flags: Flags) -> Reply {
@@ -60,24 +92,49 @@ impl Call<'_> {
         Ok(self.tracee.call(Sysno::mmap, arguments)?)
     }
 
-    /// Syncs each whole file that is mapped in the range. Linux may write more than was asked for, too.
+    /// The checks and their order are those of `mm/msync.c`.
     pub(super) async fn msync(&self, range: Span, flags: Flags) -> Reply {
-        if !flags.has(libc::MS_SYNC) {
-            return Ok(0);
+        let has_unknown_flag = flags.has(!(libc::MS_SYNC | libc::MS_ASYNC | libc::MS_INVALIDATE));
+        if has_unknown_flag || flags.has(libc::MS_SYNC) && flags.has(libc::MS_ASYNC) {
+            return Err(Errno::EINVAL.into());
         }
-        for mapping in &self.shared_mappings(range) {
-            if let Some(file) = on_volume(&mapping.description) {
-                file.sync().await?;
+        let content = self.memory_content(range)?;
+        if flags.has(libc::MS_SYNC) {
+            for SharedRange { mapped, bytes } in content.shared {
+                self.sync_range(&mapped.file, bytes, SyncScope::Data).await?;
             }
         }
-        Ok(0)
+        if content.unmapped_bytes == 0 { Ok(0) } else { Err(Errno::ENOMEM.into()) }
     }
 
-    /// The shared, writable mappings that overlap a range.
-    pub(super) fn shared_mappings(&self, range: Span) -> Vec<SharedMapping> {
-        let end = range.address.saturating_add(range.len);
-        let overlaps = |it: &&SharedMapping| it.bytes.start < end && range.address < it.bytes.end;
-        self.thread.process.state.borrow().mappings.iter().filter(overlaps).cloned().collect()
+    /// Fails unless the range starts at a page. It ends with the page of its last byte.
+    pub(super) fn memory_content(&self, range: Span) -> nix::Result<MemoryContent> {
+        if !range.address.is_multiple_of(PAGE_BYTES) {
+            return Err(Errno::EINVAL);
+        }
+        let end = range
+            .address
+            .saturating_add(range.len)
+            .checked_next_multiple_of(PAGE_BYTES)
+            .ok_or(Errno::ENOMEM)?;
+        let mut content = MemoryContent { shared: Vec::new(), unmapped_bytes: end - range.address };
+        for region in self.tracee.regions() {
+            let overlap = region.addresses.start.max(range.address)..region.addresses.end.min(end);
+            if overlap.is_empty() {
+                continue;
+            }
+            content.unmapped_bytes -= overlap.end - overlap.start;
+            let Some(mapped) = self.kernel.mappings.shared_by(&region) else { continue };
+            let bytes = region.offset_of(overlap.start)..region.offset_of(overlap.end);
+            match content.shared.last_mut() {
+                // Our traps split a mapping into regions, which must not multiply its syncs.
+                Some(last) if Rc::ptr_eq(&last.mapped, &mapped) && last.bytes.end == bytes.start => {
+                    last.bytes.end = bytes.end
+                }
+                _ => content.shared.push(SharedRange { mapped, bytes }),
+            }
+        }
+        Ok(content)
     }
 
     /// A segment has no key, so only `fork` shares it. That is enough for PostgreSQL's interlock.

@@ -19,6 +19,7 @@ mod signals;
 mod sockets;
 mod strace;
 mod table;
+mod terminal;
 mod time;
 
 use std::cell::{Cell, RefCell};
@@ -35,9 +36,11 @@ use syscalls::Sysno;
 use self::arguments::Fd;
 pub(crate) use self::filter::FILTER;
 pub(crate) use self::futex::FutexQueue;
-use self::row::Mark;
+use self::row::{Mark, Status};
+pub(crate) use self::strace::name as call_name;
 use crate::abi::Ptr;
-use crate::descriptor::{Description, Object};
+use crate::descriptor::{DESCRIPTORS_MAX, Description, Object};
+use crate::gap::{Feature, Gap};
 use crate::kernel::Kernel;
 use crate::observer::Observation;
 use crate::pipe::unless_blocked;
@@ -52,6 +55,10 @@ enum Exception {
     Restart,
     /// We do not implement it. If only some arguments are affected, the text describes them.
     Unsupported(Option<&'static str>),
+    /// The table refuses it with this error.
+    Refused(Errno),
+    /// It needs a feature that we lack, and fails as on a Linux without that feature.
+    Lacks(Feature, Errno),
     /// The real kernel runs it unchanged when the thread resumes. That saves a stop.
     Native,
 }
@@ -102,7 +109,18 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
         empty_polls: thread.empty_polls.take(),
     };
     let known = Sysno::new(number as usize);
-    let marks = known.and_then(table::row).map_or(&[][..], |row| row.marks);
+    let row = known.and_then(table::row);
+    if let Some(known) = known
+        && row.is_some_and(|row| row.status == Status::Watched)
+    {
+        return call.answer_unseen(known, &arguments).await;
+    }
+    if let Some(probe) = thread.failed_probe.take()
+        && gives_up(known, &arguments)
+    {
+        thread.report_gap(&kernel.observer, Gap { is_probe: false, ..probe });
+    }
+    let marks = row.map_or(&[][..], |row| row.marks);
     if let Some(known) = known {
         table::announce(&call, known, &arguments);
     }
@@ -118,36 +136,88 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
     let (result, repeats) = match reply {
         _ if thread.has_ended() => (None, false),
         Ok(result) => (Some(Ok(result)), false),
+        Err(Exception::Error(Errno::EMFILE)) if call.has_free_descriptor() => {
+            (Some(call.lacks(Feature::HostDescriptors, Errno::EMFILE)), false)
+        }
         Err(Exception::Error(errno)) => (Some(Err(errno)), false),
         Err(Exception::Restart) if call.handler_restarts() => (None, true),
         Err(Exception::Restart) => (Some(Err(Errno::EINTR)), false),
         Err(Exception::Native) => (None, false),
+        Err(Exception::Refused(errno)) => (Some(call.lacks(Feature::RefusedCall(number), errno)), false),
+        Err(Exception::Lacks(feature, errno)) => (Some(call.lacks(feature, errno)), false),
         Err(Exception::Unsupported(case)) => {
-            let name = strace::name(number);
-            let name = case.map_or_else(|| name.to_string(), |case| format!("{name} ({case})"));
-            (kernel.observer)(Observation::UnsupportedCall(&name));
+            let gap = Gap::new(Feature::Call(number, case), Some(Errno::ENOSYS));
+            (kernel.observer)(Observation::UnsupportedCall(&gap.to_string()));
+            thread.report_gap(&kernel.observer, gap);
             (Some(Err(Errno::ENOSYS)), false)
         }
     };
     if matches!(result, Some(Err(Errno::EIO | Errno::ENOSPC))) {
         (kernel.observer)(Observation::DiskError);
     }
-    let register = result.map(|result| result.unwrap_or_else(|errno| -(errno as i64) as u64));
+    let register = result.map(to_register);
     let digested = register.filter(|_| !marks.contains(&Mark::Undigested));
     kernel.node.note(&[thread.id as u64, number, digested.unwrap_or(0)], || {
         call.describe(number, arguments, result)
     });
     // These fail only if the process has died, which the next resumption reports.
     let _ = match register {
-        Some(register) => call
-            .deliver_under_mask(result == Some(Err(Errno::EINTR)))
+        Some(register) => kernel
+            .mappings
+            .update_traps(thread)
+            .and_then(|()| call.deliver_under_mask(result == Some(Err(Errno::EINTR))))
             .and_then(|()| call.tracee.finish(register)),
         None if repeats => call.tracee.repeat(),
         None => Ok(()),
     };
 }
 
+fn to_register(result: nix::Result<u64>) -> u64 {
+    result.unwrap_or_else(|errno| -(errno as i64) as u64)
+}
+
+/// Whether a call prints an error or exits. After a failed probe, that shows a program without a fallback.
+fn gives_up(call: Option<Sysno>, [first, ..]: &[u64; 6]) -> bool {
+    match call {
+        Some(Sysno::write | Sysno::writev) => *first as i32 == libc::STDERR_FILENO,
+        Some(Sysno::exit_group) => *first as u8 != 0,
+        _ => false,
+    }
+}
+
 impl Call<'_> {
+    /// Answers a [watched](Status::Watched) call.
+    async fn answer_unseen(&self, number: Sysno, arguments: &[u64; 6]) {
+        let result = match table::dispatch(self, number, arguments).await {
+            Ok(result) => Ok(result),
+            Err(Exception::Error(errno)) => Err(errno),
+            Err(Exception::Native) => return,
+            Err(_) => unreachable!("only the real kernel answers a watched call"),
+        };
+        // This fails only if the process has died, which the next resumption reports.
+        let _ = self.tracee.finish(to_register(result));
+    }
+
+    /// Reports a gap, and returns its error.
+    fn lacks(&self, feature: Feature, errno: Errno) -> nix::Result<u64> {
+        self.thread.report_gap(&self.kernel.observer, Gap::new(feature, Some(errno)));
+        Err(errno)
+    }
+
+    /// Reports a request that succeeds without its effect.
+    fn ignores(&self, feature: Feature) {
+        self.thread.report_gap(&self.kernel.observer, Gap::new(feature, None));
+    }
+
+    fn has_free_descriptor(&self) -> bool {
+        self.thread.process.state.borrow().descriptors.0.len() < DESCRIPTORS_MAX as usize
+    }
+
+    fn write_memory(&self, address: u64, bytes: &[u8]) -> nix::Result<()> {
+        self.kernel.mappings.admit_write(self.thread, address..address.saturating_add(bytes.len() as u64))?;
+        self.tracee.write(address, bytes)
+    }
+
     fn description(&self, descriptor: Fd) -> Result<Rc<Description>, Exception> {
         Ok(Rc::clone(&self.thread.process.state.borrow_mut().descriptors.get(descriptor.0)?.description))
     }
@@ -165,7 +235,7 @@ impl Call<'_> {
 
     fn put_all<T: Pod>(&self, first: Ptr<T>, values: &[T]) -> Reply {
         if !first.is_null() {
-            self.tracee.write(first.address, bytemuck::cast_slice(values))?;
+            self.write_memory(first.address, bytemuck::cast_slice(values))?;
         }
         Ok(0)
     }

@@ -11,6 +11,7 @@ use super::{Call, Exception, Reply};
 use crate::abi::{Ptr, Span, TimeStruct as _, Timespec};
 use crate::descriptor::Object;
 use crate::files::{Content, Metadata, OpenFile, Place, Volume, normalize};
+use crate::gap::Feature;
 
 const BLOCK_BYTES: u64 = 4096;
 
@@ -106,7 +107,7 @@ impl Call<'_> {
             return self.duplicate(Fd(standard as i32), 0, flags & libc::O_CLOEXEC != 0);
         }
         if flags & libc::O_TMPFILE == libc::O_TMPFILE {
-            return Err(Errno::EOPNOTSUPP.into());
+            return Err(Exception::Lacks(Feature::UnnamedFile, Errno::EOPNOTSUPP));
         }
         self.install(Object::File(self.kernel.files.open(path, flags, self.thread).await?), flags)
     }
@@ -124,6 +125,9 @@ impl Call<'_> {
     pub(super) async fn fstat(&self, descriptor: Fd, status: Ptr<Stat>) -> Reply {
         let metadata = match &self.description(descriptor)?.object {
             Object::File(file) => self.kernel.files.metadata_of(file, self.thread).await?,
+            Object::Writer(pipe) if pipe.is_terminal() => {
+                Metadata::made_up(libc::S_IFCHR | 0o620, "terminal")
+            }
             Object::Reader(_) | Object::Writer(_) => {
                 Metadata::made_up(libc::S_IFIFO | 0o600, &descriptor.0.to_string())
             }
@@ -134,7 +138,7 @@ impl Call<'_> {
     }
 
     fn put_stat(&self, status: Ptr<Stat>, metadata: Metadata) -> Reply {
-        let Metadata { device, inode, mode, owner, size, modified } = metadata;
+        let Metadata { device, inode, mode, owner, size, allocated, modified } = metadata;
         let modified = Timespec::from_nanos(modified);
         let stat = Stat {
             device,
@@ -145,7 +149,7 @@ impl Call<'_> {
             group: owner as u32,
             size,
             block_bytes: BLOCK_BYTES,
-            blocks: size.div_ceil(512),
+            blocks: allocated.div_ceil(512),
             accessed: modified,
             modified,
             changed: modified,
@@ -154,14 +158,22 @@ impl Call<'_> {
         self.put(status, stat)
     }
 
-    /// Every path claims to lie on a half-full ext4 of 64 GiB.
-    pub(super) fn statfs(&self, status: Ptr<StatFs>) -> Reply {
+    pub(super) fn statfs(&self, path: PathAt, status: Ptr<StatFs>) -> Reply {
+        self.put_statfs(status, self.kernel.files.is_on_disk(&self.path(path)?))
+    }
+
+    /// Every path claims to lie on an ext4 of 64 GiB. It is half full, unless a fault leaves the node's disk less space.
+    pub(super) fn put_statfs(&self, status: Ptr<StatFs>, is_on_disk: bool) -> Reply {
+        const BLOCKS: u64 = 1 << 24;
+        self.kernel.settle_space();
+        let space_left = self.kernel.files.disk().space_left().filter(|_| is_on_disk);
+        let free_blocks = (space_left.unwrap_or(u64::MAX) / BLOCK_BYTES).min(BLOCKS / 2);
         let ext4 = StatFs {
             magic: libc::EXT4_SUPER_MAGIC as u64,
             block_bytes: BLOCK_BYTES,
-            blocks: 1 << 24,
-            free_blocks: 1 << 23,
-            available_blocks: 1 << 23,
+            blocks: BLOCKS,
+            free_blocks,
+            available_blocks: free_blocks,
             inodes: 1 << 20,
             free_inodes: 1 << 19,
             name_bytes_max: 255,

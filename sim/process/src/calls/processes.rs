@@ -12,6 +12,7 @@ use super::futex::FutexKey;
 use super::{Call, Exception, Patience, Reply};
 use crate::abi::{Ptr, SignalRecord};
 use crate::files::Place;
+use crate::gap::Feature;
 use crate::limits::{Excess, THREADS_MAX};
 use crate::process::{Exit, Process};
 use crate::signal::Signal;
@@ -47,7 +48,7 @@ impl Call<'_> {
         let parent = &self.thread.process;
         let process = match flags.has(libc::CLONE_THREAD) {
             true => Rc::clone(parent),
-            false => Rc::new(Process::new(id, parent.id, parent.state.borrow().clone())),
+            false => Rc::new(parent.fork(id)),
         };
         let child = Thread::start(kernel, id, process, tracee);
         child.clear_at_exit.set(if flags.has(libc::CLONE_CHILD_CLEARTID) { child_word.address } else { 0 });
@@ -87,7 +88,7 @@ impl Call<'_> {
             Place::Synthetic(_) => {
                 path = kernel.files.read_link(&path, self.thread).await?.to_string_lossy().into_owned()
             }
-            Place::Volume(..) => return Err(Errno::EACCES.into()),
+            Place::Volume(..) => return Err(Exception::Lacks(Feature::ProgramOnVolume, Errno::EACCES)),
         }
         // Another thread would take over the id of the first, which the supervisor cannot follow.
         if self.thread.id != process.id {
@@ -98,12 +99,14 @@ impl Call<'_> {
             other.tracee.exit();
             kernel.forget(other);
         }
-        self.tracee.exec(&path, arguments.address, environment.address, kernel.random_bytes())?;
+        let real = kernel.files.prepare_exec(&path);
+        self.tracee.exec(&real, arguments.address, environment.address, kernel.random_bytes())?;
+        self.tracee.rename_program(&real, &path)?;
         kernel.observe_image(self.tracee);
         self.close_all(|_, descriptor| descriptor.closes_on_exec);
         let mut state = process.state.borrow_mut();
         state.actions.values_mut().for_each(|action| *action = action.after_exec());
-        state.mappings.clear();
+        process.traps.take();
         self.thread.clear_at_exit.set(0);
         process.has_new_image.set(true);
         kernel.changes.announce();

@@ -36,6 +36,7 @@ pub(super) struct Parameter {
 pub(super) enum Status {
     Emulated,
     Native,
+    Watched,
     Accepted { reason: &'static str },
     Refused { errno: Errno, reason: &'static str },
 }
@@ -110,15 +111,17 @@ macro_rules! table {
     };
 
     (@status emulated $reply:expr) => { Status::Emulated };
+    (@status watched $reply:expr) => { Status::Watched };
     (@status native) => { Status::Native };
     (@status accepted $reason:expr $(, $check:expr)?) => { Status::Accepted { reason: $reason } };
     (@status refused $errno:ident, $reason:expr) => { Status::Refused { errno: Errno::$errno, reason: $reason } };
 
     (@reply emulated $reply:expr) => { $reply };
+    (@reply watched $reply:expr) => { $reply };
     (@reply native) => { Err(Exception::Native) };
     (@reply accepted $reason:expr) => { Ok(0) };
     (@reply accepted $reason:expr, $check:expr) => { $check.map(|_| 0) };
-    (@reply refused $errno:ident, $reason:expr) => { Err(Errno::$errno.into()) };
+    (@reply refused $errno:ident, $reason:expr) => { Err(Exception::Refused(Errno::$errno)) };
 
     (@mark idle) => { Mark::Idle };
     (@mark undigested) => { Mark::Undigested };

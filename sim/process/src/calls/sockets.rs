@@ -14,6 +14,7 @@ use super::{Call, Exception, Patience, Reply};
 use crate::abi::{Ptr, SECOND, Span, Timeval};
 use crate::descriptor::Object;
 use crate::files::normalize;
+use crate::gap::Feature;
 use crate::observer::Observation;
 use crate::pipe::CAPACITY;
 use crate::socket::{Protocol, Socket, SocketName};
@@ -103,7 +104,7 @@ impl Call<'_> {
             (libc::AF_INET, _) => return Err(Exception::Unsupported(Some("raw IP"))),
             (libc::AF_UNIX, _) => return Err(Exception::Unsupported(Some("Unix datagrams"))),
             // Programs expect this of a kernel without IPv6.
-            _ => return Err(Errno::EAFNOSUPPORT.into()),
+            _ => return Err(Exception::Lacks(Feature::AddressFamily(family.0), Errno::EAFNOSUPPORT)),
         };
         Ok(Socket::new(protocol, &self.kernel.changes))
     }
@@ -248,6 +249,9 @@ impl Call<'_> {
     pub(super) fn set_option(&self, descriptor: Fd, level: i32, option: i32, value: Span) -> Reply {
         let value = self.tracee.read(value.address, (value.len as u32 as usize).min(256))?;
         self.socket_of(descriptor)?.options.borrow_mut().insert((level, option), value);
+        if let Some(feature) = Feature::of_socket_option(level, option) {
+            self.ignores(feature);
+        }
         Ok(0)
     }
 

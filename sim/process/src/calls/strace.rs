@@ -15,7 +15,7 @@ use crate::socket::SocketName;
 const STRING_BYTES_MAX: u64 = 32;
 
 /// The name of a call, or its number.
-pub(super) fn name(number: u64) -> String {
+pub(crate) fn name(number: u64) -> String {
     Sysno::new(number as usize)
         .map_or_else(|| format!("syscall_{number:#x}"), |known| known.name().to_owned())
 }

@@ -7,8 +7,9 @@
 //! |---|---|
 //! | `emulated(reply)` | We answer the call. |
 //! | `native` | The real kernel runs it without a stop. It must change only the caller, and its result must repeat. |
+//! | `watched(reply)` | Like `native`, it takes no time and leaves no record. But it stops, so that we can follow its effect. |
 //! | `accepted(reason)`, `accepted(reason, check)` | It has no effect. It returns 0, unless the check fails. |
-//! | `refused(ERRNO, reason)` | It fails, and no summary names it. |
+//! | `refused(ERRNO, reason)` | It fails, and counts as a [probe](crate::Gap::is_probe). |
 //!
 //! | Mark | Meaning |
 //! |---|---|
@@ -21,6 +22,7 @@
 //! To add a call, write its handler and its structs in the file of its subject, and add a row. Then run
 //! `UPDATE_GOLDENFILES=1 cargo test -p seedbed-process`, which rewrites the manual's page.
 
+use sim::SyncScope;
 use sim::fault::FileCall;
 
 use super::arguments::*;
@@ -54,6 +56,8 @@ table! { |call|
     writev(fd: Fd, data: DataArray) [announced Write(fd)] => emulated(call.write(fd, &call.vectors(data)?, None).await);
     pwritev(fd: Fd, data: DataArray, at: u64) [announced Write(fd)]
         => emulated(call.write(fd, &call.vectors(data)?, Some(at)).await);
+    pwritev2(fd: Fd, data: DataArray, at: u64, _at_high: u64, flags: Flags) [announced Write(fd)]
+        => emulated(call.write_with_flags(fd, &call.vectors(data)?, at, flags).await);
     copy_file_range(_from: Plain<Fd>, _at: Ptr<u64>) => refused(ENOSYS, OPTIONAL);
     io_uring_setup(_entries: u32, _settings: Ptr<()>) => refused(ENOSYS, OPTIONAL);
 }
@@ -155,19 +159,20 @@ table! { |call|
     getcwd(buffer: Buffer) => emulated(call.current_directory(buffer));
     chdir(path: Path) => emulated(call.change_directory(call.path(path)?).await);
     fchdir(fd: Fd) => emulated(call.change_directory(call.directory(fd)?).await);
-    statfs(_path: Path, status: Ptr<paths::StatFs>) => emulated(call.statfs(status));
-    fstatfs(_fd: Fd, status: Ptr<paths::StatFs>) => emulated(call.statfs(status));
+    statfs(path: Path, status: Ptr<paths::StatFs>) => emulated(call.statfs(path, status));
+    fstatfs(fd: Fd, status: Ptr<paths::StatFs>) => emulated(call.put_statfs(status, call.is_on_disk(fd)?));
 }
 
 "Open files" {
     lseek(fd: Fd, offset: u64, whence: i32) => emulated(call.seek(fd, offset, whence).await);
     getdents64(fd: Fd, entries: Span) [undigested] => emulated(call.read_directory(fd, entries).await);
-    fsync | fdatasync(fd: Fd) [announced Sync(fd)] => emulated(call.sync(fd).await);
-    sync() [silent Sync(WholeDisk)] => emulated(call.sync_all().await.or(Ok(0)));
-    syncfs(_fd: Fd) [silent Sync(WholeDisk)] => emulated(call.sync_all().await);
-    ftruncate(fd: Fd, len: u64) [announced Resize(fd)] => emulated(call.resize(fd, len, true).await);
+    fsync(fd: Fd) [announced Sync(fd)] => emulated(call.sync(fd, SyncScope::All).await);
+    fdatasync(fd: Fd) [announced Sync(fd)] => emulated(call.sync(fd, SyncScope::Data).await);
+    sync() [announced Sync(WholeDisk)] => emulated(call.sync_all().await.or(Ok(0)));
+    syncfs(fd: Fd) [announced Sync(WholeDisk)] => emulated(call.sync_file_system(fd).await);
+    ftruncate(fd: Fd, len: u64) [announced Resize(fd)] => emulated(call.resize(fd, len).await);
     fallocate(fd: Fd, mode: Flags, offset: u64, len: u64) [announced Resize(fd)]
-        => emulated(call.allocate(fd, mode, offset.saturating_add(len)).await);
+        => emulated(call.allocate(fd, mode, offset, len).await);
     flock(fd: Fd, operation: Plain<Flags>) => emulated(call.flock(fd, operation).await);
     fadvise64 | sync_file_range(fd: Fd, _offset: u64, _len: u64, _flags: Flags) => accepted(HINT, call.description(fd));
     readahead(fd: Fd, _offset: u64, _len: u64) => accepted(HINT, call.description(fd));
@@ -181,10 +186,11 @@ table! { |call|
         [native if flags has MAP_ANONYMOUS] [undigested]
         => emulated(call.mmap(range, protection, flags, fd, offset).await);
     munmap(_range: Span) => native;
-    mremap(_range: Span, _new_len: u64, _flags: Flags, _new_start: Ptr<u8>) => native;
-    mprotect(_range: Span, _protection: Flags) => native;
+    mremap(range: Span, new_len: u64, flags: Flags, new_start: Ptr<u8>)
+        => watched(call.mremap(range, new_len, flags, new_start));
+    mprotect(range: Span, protection: Flags) => watched(call.mprotect(range, protection));
     madvise(_range: Span, _advice: i32) => native;
-    msync(range: Span, flags: Flags) [silent Sync(Mapped(range)) if flags has MS_SYNC]
+    msync(range: Span, flags: Flags) [announced Sync(Mapped(range)) if flags has MS_SYNC]
         => emulated(call.msync(range, flags).await);
     shmget(_key: i32, len: u64, flags: Flags) => emulated(call.create_segment(len, flags));
     shmat(id: u32, _start: Ptr<u8>, _flags: Flags) [undigested] => emulated(call.attach_segment(id));

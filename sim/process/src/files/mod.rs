@@ -3,10 +3,12 @@
 //! *Not modelled on volumes:* symbolic links, owners, modes, counts of links, and running a program that lies there.
 
 mod locks;
+mod mirror;
+mod project;
 mod synthetic;
 mod volume;
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io;
@@ -19,8 +21,12 @@ use nix::libc;
 use program::Node;
 
 pub(crate) use self::locks::{Lock, LockOwner};
-pub use self::volume::MappedFiles;
-pub(crate) use self::volume::{Volume, VolumeFile};
+pub use self::mirror::MappedFiles;
+pub(crate) use self::mirror::Mirror;
+use self::project::ProjectPath;
+pub use self::project::{HERE, Project};
+pub(crate) use self::volume::{Volume, VolumeFile, WHOLE_FILE};
+use crate::gap::{Feature, Gap};
 use crate::kernel::EPOCH_NANOS;
 use crate::observer::{Observation, Observer};
 use crate::thread::Thread;
@@ -33,6 +39,7 @@ pub(crate) struct FileTree {
     /// Each with the folder in which it appears.
     volumes: [(&'static str, Volume); 3],
     observer: Observer,
+    pub(crate) project: OnceCell<Project>,
     /// Entries of the host's `/tmp` or `/data` that win over the volume there.
     revealed: RefCell<Vec<PathBuf>>,
     /// The host's devices and inodes differ between machines, so guests see numbers in the order of first use.
@@ -44,7 +51,8 @@ pub(crate) enum Place<'a> {
     /// The path within the volume has no leading slash.
     Volume(&'a Volume, String),
     Synthetic(String),
-    Host(&'a str),
+    /// The path is that of the host.
+    Host(PathBuf),
 }
 
 /// A file that a guest has opened.
@@ -73,6 +81,8 @@ pub(crate) struct Metadata {
     pub(crate) mode: u32,
     pub(crate) owner: u64,
     pub(crate) size: u64,
+    /// The bytes that it takes on its device.
+    pub(crate) allocated: u64,
     pub(crate) modified: u64,
 }
 
@@ -83,7 +93,7 @@ impl Metadata {
             >> 16
             | 1 << 48;
         let size = if mode & libc::S_IFMT == libc::S_IFDIR { 4096 } else { 0 };
-        Self { device: 1, inode, mode, owner: USER_ID, size, modified: EPOCH_NANOS }
+        Self { device: 1, inode, mode, owner: USER_ID, size, allocated: size, modified: EPOCH_NANOS }
     }
 
     pub(crate) fn is_directory(&self) -> bool {
@@ -113,6 +123,7 @@ impl FileTree {
         Self {
             volumes,
             observer: Rc::clone(observer),
+            project: OnceCell::new(),
             revealed: RefCell::default(),
             host_inodes: RefCell::default(),
         }
@@ -120,6 +131,25 @@ impl FileTree {
 
     pub(crate) fn disk(&self) -> &Volume {
         &self.volumes[0].1
+    }
+
+    pub(crate) fn is_on_disk(&self, path: &str) -> bool {
+        matches!(self.place(path), Place::Volume(volume, _) if std::ptr::eq(volume, self.disk()))
+    }
+
+    /// See [`Project::host_path`].
+    pub(crate) fn host_path(&self, path: &str) -> PathBuf {
+        self.project.get().map_or_else(|| path.into(), |project| project.host_path(path))
+    }
+
+    /// See [`Project::disguise`].
+    pub(crate) fn disguise(&self, real: &Path) -> PathBuf {
+        self.project.get().map_or_else(|| real.to_owned(), |project| project.disguise(real))
+    }
+
+    /// See [`Project::prepare_exec`].
+    pub(crate) fn prepare_exec(&self, path: &str) -> String {
+        self.project.get().map_or_else(|| path.to_owned(), |project| project.prepare_exec(path))
     }
 
     /// The sizes of all files on volumes together.
@@ -138,16 +168,31 @@ impl FileTree {
     }
 
     /// Resolves an absolute path. One of the host stays as it is, because `..` may follow a symbolic link there.
-    pub(crate) fn place<'a>(&'a self, path: &'a str) -> Place<'a> {
-        let normal = normalize(path);
+    pub(crate) fn place(&self, path: &str) -> Place<'_> {
+        let real = self.host_path(path);
+        if self.project.get().is_some()
+            && ProjectPath::parse(path).is_some_and(|it| it.levels_up == 0 || it.is_ancestor())
+        {
+            return Place::Host(real);
+        }
+        // A path that leaves the project shows no more of the host than its real path would.
+        let normal = normalize(&real.to_string_lossy());
         for (folder, volume) in &self.volumes {
             let Ok(within) = Path::new(&normal).strip_prefix(folder) else { continue };
             return match self.revealed.borrow().iter().any(|entry| Path::new(&normal).starts_with(entry)) {
-                true => Place::Host(path),
+                true => Place::Host(real),
                 false => Place::Volume(volume, within.to_string_lossy().into_owned()),
             };
         }
-        if synthetic::covers(&normal) { Place::Synthetic(normal) } else { Place::Host(path) }
+        if synthetic::covers(&normal) { Place::Synthetic(normal) } else { Place::Host(real) }
+    }
+
+    fn open_synthetic(&self, path: &str, thread: &Thread) -> nix::Result<Content> {
+        synthetic::open(path, thread, self).inspect_err(|errno| {
+            if *errno == Errno::ENOENT && synthetic::is_of_kernel(path) {
+                thread.report_gap(&self.observer, Gap::new(Feature::File(path.to_owned()), Some(*errno)));
+            }
+        })
     }
 
     pub(crate) async fn open(&self, path: String, flags: i32, thread: &Thread) -> nix::Result<OpenFile> {
@@ -158,12 +203,12 @@ impl FileTree {
         }
         let content = match self.place(&path) {
             Place::Volume(volume, within) => volume.open(&within, flags).await?,
-            Place::Synthetic(name) => match synthetic::open(&name, thread)? {
+            Place::Synthetic(name) => match self.open_synthetic(&name, thread)? {
                 Content::Text(_) | Content::Host(_) if changes_it => return Err(Errno::EACCES),
                 content => content,
             },
             Place::Host(_) if changes_it => return Err(Errno::EROFS),
-            Place::Host(path) => match fs::metadata(path).map_err(host_errno) {
+            Place::Host(path) => match fs::metadata(&path).map_err(host_errno) {
                 Ok(metadata) if metadata.is_dir() => Content::Directory(RefCell::default()),
                 Ok(metadata) if metadata.is_file() => {
                     (self.observer)(Observation::HostPath(path.as_ref()));
@@ -190,15 +235,15 @@ impl FileTree {
         thread: &Thread,
     ) -> nix::Result<Metadata> {
         match self.place(path) {
-            Place::Host(path) => {
-                let metadata = if follows_link { fs::metadata(path) } else { fs::symlink_metadata(path) };
-                Ok(self.of_host(&metadata.map_err(host_errno)?))
+            Place::Host(real) => {
+                let metadata = if follows_link { fs::metadata(real) } else { fs::symlink_metadata(real) };
+                Ok(self.of_host(&metadata.map_err(host_errno)?, path))
             }
             Place::Volume(volume, within) => volume.metadata(&within).await,
             Place::Synthetic(name) if !follows_link && synthetic::link(&name, thread).is_some() => {
                 Ok(Metadata::made_up(libc::S_IFLNK | 0o777, &name))
             }
-            Place::Synthetic(name) => self.of_content(&synthetic::open(&name, thread)?, &name),
+            Place::Synthetic(name) => self.of_content(&self.open_synthetic(&name, thread)?, &name),
         }
     }
 
@@ -212,7 +257,7 @@ impl FileTree {
     fn of_content(&self, content: &Content, path: &str) -> nix::Result<Metadata> {
         Ok(match content {
             Content::Volume(file) => file.metadata(),
-            Content::Host(file) => self.of_host(&file.metadata().map_err(host_errno)?),
+            Content::Host(file) => self.of_host(&file.metadata().map_err(host_errno)?, path),
             Content::Text(text) => {
                 Metadata { size: text.len() as u64, ..Metadata::made_up(libc::S_IFREG | 0o444, path) }
             }
@@ -221,17 +266,30 @@ impl FileTree {
         })
     }
 
-    fn of_host(&self, real: &fs::Metadata) -> Metadata {
+    fn of_host(&self, real: &fs::Metadata, path: &str) -> Metadata {
+        let in_project = ProjectPath::parse(path);
+        // Near the root, several of these are one real folder. That must not shift the numbers of later files.
+        if in_project.as_ref().is_some_and(ProjectPath::is_ancestor) {
+            return Metadata::made_up(libc::S_IFDIR | 0o755, &normalize(path));
+        }
         let mut inodes = self.host_inodes.borrow_mut();
         let next = inodes.len() as u64 + 1;
         let inode = *inodes.entry((real.dev(), real.ino())).or_insert(next);
-        // Python compares a file's time with its cache. A folder's time and size change with unrelated files.
+        // A folder's time and size change with unrelated files.
         let (size, modified) = if real.is_dir() {
             (4096, EPOCH_NANOS)
         } else {
             (real.size(), real.mtime().max(0) as u64 * 1_000_000_000)
         };
-        Metadata { device: 2, inode, mode: real.mode(), owner: 0, size, modified }
+        let metadata =
+            Metadata { device: 2, inode, mode: real.mode(), owner: 0, size, allocated: size, modified };
+        // Python compares a file's time with its cache, and would compile an installed library at each start.
+        if in_project.is_none() || path.contains("/lib/python") {
+            return metadata;
+        }
+        // A copy of a project has other times, and the modes of another umask.
+        let rights = if real.mode() & libc::S_IXUSR == 0 { 0o644 } else { 0o755 };
+        Metadata { mode: real.mode() & libc::S_IFMT | rights, modified: EPOCH_NANOS, ..metadata }
     }
 
     /// The entries of a folder, sorted.
@@ -260,14 +318,16 @@ impl FileTree {
     /// The target of a symbolic link.
     pub(crate) async fn read_link(&self, path: &str, thread: &Thread) -> nix::Result<PathBuf> {
         match self.place(path) {
-            Place::Host(path) => fs::read_link(path).map_err(host_errno),
-            Place::Synthetic(name) if let Some(target) = synthetic::link(&name, thread) => Ok(target),
+            Place::Host(path) => Ok(self.disguise(&fs::read_link(path).map_err(host_errno)?)),
+            Place::Synthetic(name) if let Some(target) = synthetic::link(&name, thread) => {
+                Ok(self.disguise(&target))
+            }
             _ => self.metadata(path, true, thread).await.and(Err(Errno::EINVAL)),
         }
     }
 
     /// The volume and the path within it, for a change. Everything else is read-only.
-    pub(crate) fn writable<'a>(&'a self, path: &'a str) -> nix::Result<(&'a Volume, String)> {
+    pub(crate) fn writable(&self, path: &str) -> nix::Result<(&Volume, String)> {
         if let Place::Volume(volume, within) = self.place(path) {
             Ok((volume, within))
         } else {

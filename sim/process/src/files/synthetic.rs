@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use program::{Node, ip_of};
 
-use super::{Content, DATA, host_errno};
+use super::{Content, DATA, FileTree, host_errno};
 use crate::limits::MEMORY_BYTES;
 use crate::socket::BACKLOG_MAX;
 use crate::thread::Thread;
-use crate::trace::USER_ID;
+use crate::trace::{Region, USER_ID};
 
 /// Nothing of the host shows at or below these paths.
 const COVERED: [&str; 15] = [
@@ -36,6 +36,11 @@ pub(super) fn covers(path: &str) -> bool {
     COVERED.iter().any(|covered| Path::new(path).starts_with(covered))
 }
 
+/// Whether Linux itself would provide the file.
+pub(super) fn is_of_kernel(path: &str) -> bool {
+    path.starts_with("/proc/") || path.starts_with("/sys/")
+}
+
 /// The name of an entry in the caller's own folder of `/proc`.
 fn own_entry<'a>(path: &'a str, thread: &Thread) -> Option<&'a str> {
     let (process, entry) = path.strip_prefix("/proc/")?.split_once('/')?;
@@ -47,13 +52,15 @@ pub(super) fn link(path: &str, thread: &Thread) -> Option<PathBuf> {
     fs::read_link(thread.tracee.proc_entry("exe")).ok()
 }
 
-pub(super) fn open(path: &str, thread: &Thread) -> nix::Result<Content> {
+pub(super) fn open(path: &str, thread: &Thread, files: &FileTree) -> nix::Result<Content> {
     let node = Node::current();
     let text = match path {
         "/dev/null" => return Ok(Content::Null),
         "/dev/zero" => return Ok(Content::Zero),
         "/dev/random" | "/dev/urandom" => return Ok(Content::Random),
-        "/dev" | "/proc" | "/proc/self" | "/sys" => return Ok(Content::Directory(RefCell::default())),
+        "/dev" | "/proc" | "/proc/self" | "/run" | "/sys" => {
+            return Ok(Content::Directory(RefCell::default()));
+        }
         "/etc/passwd" => format!("root:x:0:0::/root:/bin/sh\nguest:x:{USER_ID}:{USER_ID}::{DATA}:/bin/sh\n"),
         "/etc/group" => format!("root:x:0:\nguest:x:{USER_ID}:\n"),
         "/etc/hosts" => {
@@ -72,19 +79,20 @@ pub(super) fn open(path: &str, thread: &Thread) -> nix::Result<Content> {
             Some("exe") => {
                 return File::open(thread.tracee.proc_entry("exe")).map(Content::Host).map_err(host_errno);
             }
-            Some("maps") => maps(&fs::read_to_string(thread.tracee.proc_entry("maps")).map_err(host_errno)?),
+            Some("maps") => thread.tracee.regions().iter().map(|region| line_of_map(region, files)).collect(),
             _ => return Err(Errno::ENOENT),
         },
     };
     Ok(Content::Text(text.into_bytes()))
 }
 
-/// The real map without the host's devices and inodes. Its fields are those of proc_pid_maps(5).
-fn maps(real: &str) -> String {
-    let clean = |line: &str| {
-        let fields: Vec<&str> = line.splitn(6, ' ').collect();
-        let [range, mode, offset, _, _, name] = fields[..] else { return String::new() };
-        format!("{range} {mode} {offset} 00:00 0 {}\n", name.trim_start())
-    };
-    real.lines().map(clean).collect()
+/// A line of proc_pid_maps(5), without the host's devices and inodes.
+fn line_of_map(Region { addresses, rights, offset, name, .. }: &Region, files: &FileTree) -> String {
+    let name = files.disguise(name.as_ref());
+    format!(
+        "{:08x}-{:08x} {rights} {offset:08x} 00:00 0 {}\n",
+        addresses.start,
+        addresses.end,
+        name.display()
+    )
 }

@@ -1,7 +1,4 @@
 //! A folder that guests may change. It is a [`SimFs`], which decides latencies, errors and the losses of a crash.
-//!
-//! The real kernel can map only real files. So a mapped file gets a *mirror* in real memory. Each write goes to both.
-//! Stores through a shared mapping reach the disk at the next read or sync of the file, so a power loss loses them.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -13,16 +10,18 @@ use contract::{File as _, Fs, FsError, NodeId, OpenMode};
 use futures::lock::Mutex;
 use nix::errno::Errno;
 use nix::libc;
-use nix::sys::memfd::{MFdFlags, memfd_create};
-use sim::{SimFile, SimFs, World, WorldConfig};
+use sim::{SimFile, SimFs, SyncScope, World, WorldConfig};
 
 use super::locks::{LockOwner, LockTable};
+use super::mirror::{MappedFiles, Mirror, PART_BYTES};
 use super::{Content, Metadata, host_errno};
 use crate::kernel::EPOCH_NANOS;
 use crate::observer::{Observation, Observer};
 use crate::trace::USER_ID;
 
-const PAGE_BYTES: usize = 4096;
+pub(crate) const WHOLE_FILE: Range<u64> = 0..u64::MAX;
+/// The number of an opening that can own no lock.
+const NO_OWNER: u64 = u64::MAX;
 /// The size of the largest file. The simulated disk keeps a table of pages, even for holes.
 const FILE_BYTES_MAX: u64 = 16 << 30;
 
@@ -36,18 +35,6 @@ pub(crate) struct Volume {
     mapped: MappedFiles,
     inodes: RefCell<BTreeMap<u64, Rc<Inode>>>,
     opens: Cell<u64>,
-}
-
-/// The mirrors of a node's mapped files. They are part of its page cache: keep them over a kill, and drop them when the
-/// node loses power.
-#[derive(Clone, Default)]
-pub struct MappedFiles(Rc<RefCell<BTreeMap<u64, Rc<RefCell<Mirror>>>>>);
-
-#[derive(Default)]
-struct Mirror {
-    file: Option<Rc<std::fs::File>>,
-    /// Whether guests can store into it.
-    is_writable: bool,
 }
 
 /// The state of a file that a restart forgets.
@@ -66,7 +53,7 @@ pub(crate) struct VolumeFile {
     pub(crate) inode: Rc<Inode>,
     device: u64,
     file: SimFile,
-    mirror: Rc<RefCell<Mirror>>,
+    mapped: MappedFiles,
     /// `None` in memory.
     observer: Option<Observer>,
 }
@@ -106,6 +93,11 @@ impl Volume {
         self.fs.bytes()
     }
 
+    /// `None` unless a fault limits the space.
+    pub(crate) fn space_left(&self) -> Option<u64> {
+        self.fs.space_left()
+    }
+
     /// Removes all files and folders.
     pub(crate) async fn erase(&self) -> nix::Result<()> {
         self.fs.remove_dir("").await.map_err(errno)
@@ -118,7 +110,9 @@ impl Volume {
             for (name, _) in self.list(&folder).await? {
                 let path = if folder.is_empty() { name } else { format!("{folder}/{name}") };
                 match self.open(&path, 0).await? {
-                    Content::Volume(file) => syncs.push(program::spawn(async move { file.sync().await })),
+                    Content::Volume(file) => {
+                        syncs.push(program::spawn(async move { file.sync(WHOLE_FILE, SyncScope::All).await }))
+                    }
                     _ => folders.push(path),
                 }
             }
@@ -158,7 +152,8 @@ impl Volume {
 
     pub(crate) async fn open(&self, path: &str, flags: i32) -> nix::Result<Content> {
         let creates = flags & libc::O_CREAT != 0;
-        if self.exists(path).await? && creates && flags & libc::O_EXCL != 0 {
+        let existed = self.exists(path).await?;
+        if existed && creates && flags & libc::O_EXCL != 0 {
             return Err(Errno::EEXIST);
         }
         if self.fs.is_directory(path) {
@@ -170,10 +165,10 @@ impl Volume {
             .await
             .map_err(errno)?;
         let inode = Rc::clone(self.inodes.borrow_mut().entry(file.id()).or_default());
-        let mirror = Rc::clone(self.mapped.0.borrow_mut().entry(file.id()).or_default());
         let (number, observer) = (self.opens.replace(self.opens.get() + 1), self.observer.clone());
-        let file = VolumeFile { number, inode, device: self.device, file, mirror, observer };
-        if flags & libc::O_TRUNC != 0 && file.size() > 0 {
+        let file =
+            VolumeFile { number, inode, device: self.device, file, mapped: self.mapped.clone(), observer };
+        if flags & libc::O_TRUNC != 0 && existed {
             file.resize(0).await?;
         }
         Ok(Content::Volume(file))
@@ -267,12 +262,13 @@ impl VolumeFile {
             mode: libc::S_IFREG | 0o600,
             owner: USER_ID,
             size: self.size(),
+            allocated: self.file.allocated_bytes(),
             modified,
         }
     }
 
     pub(crate) async fn read(&self, offset: u64, len: usize) -> nix::Result<Vec<u8>> {
-        self.write_back(offset, len as u64).await?;
+        self.collect_stores(offset..offset + len as u64);
         self.read_disk(offset, len).await
     }
 
@@ -307,8 +303,8 @@ impl VolumeFile {
             .ok_or(Errno::EFBIG)?;
         let bytes = self.write_disk(offset, bytes).await?;
         self.inode.modified.set(Some(now));
-        if let Some(mirror) = &self.mirror.borrow().file {
-            mirror.write_all_at(&bytes, offset).map_err(host_errno)?;
+        if let Some(mirror) = self.mirror() {
+            mirror.memory.write_all_at(&bytes, offset).map_err(host_errno)?;
         }
         Ok(offset..end)
     }
@@ -330,61 +326,101 @@ impl VolumeFile {
         }
         let _guard = self.inode.writing.lock().await;
         self.file.set_len(len).await.map_err(errno)?;
-        self.mirror.borrow().file.as_ref().map_or(Ok(()), |mirror| mirror.set_len(len).map_err(host_errno))
+        self.resize_mirror()
     }
 
-    pub(crate) async fn sync(&self) -> nix::Result<()> {
-        self.write_back(0, u64::MAX).await?;
-        self.observe(Observation::SyncBegins(self.file.id()));
-        let synced = self.file.sync_data().await.map_err(errno);
+    /// Takes the space for a range, and grows the file to its end unless it `keeps_size`.
+    pub(crate) async fn reserve(&self, bytes: Range<u64>, keeps_size: bool) -> nix::Result<()> {
+        if bytes.end > FILE_BYTES_MAX {
+            return Err(Errno::EFBIG);
+        }
+        let _guard = self.inode.writing.lock().await;
+        self.file.reserve(bytes, keeps_size).await.map_err(errno)?;
+        self.resize_mirror()
+    }
+
+    pub(crate) async fn sync(&self, bytes: Range<u64>, scope: SyncScope) -> nix::Result<()> {
+        self.collect_stores(bytes.clone());
+        let file = self.file.id();
+        self.observe(match bytes {
+            WHOLE_FILE => Observation::SyncBegins(file),
+            Range { start, end } => Observation::RangeSyncBegins { file, offset: start, len: end - start },
+        });
+        let synced = self.file.sync_range(bytes, scope).await.map_err(errno);
         let end = if synced.is_ok() { Observation::SyncEnds } else { Observation::SyncFails };
-        self.observe(end(self.file.id()));
+        self.observe(end(file));
         synced
     }
 
-    /// The real file that guests map in place of this one.
-    pub(crate) async fn mirror(&self, is_writable: bool) -> nix::Result<Rc<std::fs::File>> {
-        let _guard = self.inode.writing.lock().await;
-        let known = self.mirror.borrow().file.clone();
-        let file = match known {
-            Some(file) => file,
-            None => Rc::new(self.copy().await?),
-        };
-        self.mirror.replace_with(|old| Mirror {
-            file: Some(Rc::clone(&file)),
-            is_writable: old.is_writable || is_writable,
-        });
-        Ok(file)
+    /// A guest has closed the last descriptor of this opening.
+    pub(crate) fn close(&self) {
+        self.file.close();
     }
 
-    async fn copy(&self) -> nix::Result<std::fs::File> {
-        let (copy, mut offset) = (std::fs::File::from(memfd_create("file", MFdFlags::MFD_CLOEXEC)?), 0);
-        copy.set_len(self.size()).map_err(host_errno)?;
+    pub(crate) fn is_on_disk(&self) -> bool {
+        self.observer.is_some()
+    }
+
+    /// The numbers of the pages that count as clean, although a failed sync has left them unwritten.
+    pub(crate) fn stuck_pages(&self) -> Vec<u64> {
+        self.file.stuck_pages()
+    }
+
+    /// The same opening, but it keeps no lock alive.
+    pub(crate) fn without_locks(&self) -> Self {
+        Self {
+            number: NO_OWNER,
+            inode: Rc::clone(&self.inode),
+            device: self.device,
+            file: self.file.clone(),
+            mapped: self.mapped.clone(),
+            observer: self.observer.clone(),
+        }
+    }
+
+    fn mirror(&self) -> Option<Rc<Mirror>> {
+        self.mapped.0.borrow().get(&self.file.id()).cloned()
+    }
+
+    fn resize_mirror(&self) -> nix::Result<()> {
+        self.mirror().map_or(Ok(()), |mirror| mirror.memory.set_len(self.size()).map_err(host_errno))
+    }
+
+    /// The real file that guests map in place of this one.
+    pub(crate) async fn ensure_mirror(&self) -> nix::Result<Rc<Mirror>> {
+        let _guard = self.inode.writing.lock().await;
+        if let Some(mirror) = self.mirror() {
+            return Ok(mirror);
+        }
+        let mirror = Rc::new(Mirror::new(self.size())?);
+        let mut offset = 0;
         while offset < self.size() {
-            let bytes = self.read_disk(offset, 64 * PAGE_BYTES).await?;
+            let bytes = self.read_disk(offset, PART_BYTES as usize).await?;
             // Holes stay holes, and take no memory.
             if bytes.iter().any(|byte| *byte != 0) {
-                copy.write_all_at(&bytes, offset).map_err(host_errno)?;
+                mirror.memory.write_all_at(&bytes, offset).map_err(host_errno)?;
             }
             offset += bytes.len() as u64;
         }
-        Ok(copy)
+        self.mapped.0.borrow_mut().insert(self.file.id(), Rc::clone(&mirror));
+        Ok(mirror)
     }
 
-    /// Writes the pages to the disk that stores have changed in a part of the mirror.
-    async fn write_back(&self, offset: u64, len: u64) -> nix::Result<()> {
-        let mirror = self.mirror.borrow().file.clone().filter(|_| self.mirror.borrow().is_writable);
-        let Some(mirror) = mirror else { return Ok(()) };
-        let _guard = self.inode.writing.lock().await;
-        let first = offset - offset % PAGE_BYTES as u64;
-        for page in (first..offset.saturating_add(len).min(self.size())).step_by(PAGE_BYTES) {
-            let mut stored = vec![0; PAGE_BYTES.min((self.size() - page) as usize)];
-            mirror.read_exact_at(&mut stored, page).map_err(host_errno)?;
-            if stored != self.read_disk(page, PAGE_BYTES).await? {
-                self.write_disk(page, stored).await?;
-            }
-        }
-        Ok(())
+    /// Drops the mirror, unless a write is on its way there. Returns whether it did.
+    pub(crate) fn release_mirror(&self) -> bool {
+        let Some(_guard) = self.inode.writing.try_lock() else { return false };
+        self.collect_stores(WHOLE_FILE);
+        self.mapped.0.borrow_mut().remove(&self.file.id());
+        true
+    }
+
+    /// Turns the stores into a part of the mirror into unsynced writes.
+    pub(crate) fn collect_stores(&self, bytes: Range<u64>) {
+        let Some(mirror) = self.mirror() else { return };
+        mirror.collect(&self.file, bytes, |offset, page| {
+            self.file.store(offset, page);
+            self.observe(Observation::Write { file: self.file.id(), offset, bytes: page });
+        });
     }
 }
 

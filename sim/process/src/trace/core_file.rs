@@ -12,30 +12,10 @@ use nix::libc::{self, user_regs_struct};
 
 use super::Tracee;
 use super::elf::{self, Segment};
-use crate::abi::Timeval;
+use crate::abi::{PAGE_BYTES, Timeval};
 
-const PAGE_BYTES: u64 = 4096;
 /// Memory is copied in parts of this size. A part of zeros becomes a hole.
 const PART_BYTES: u64 = 64 << 10;
-
-/// A readable line of proc_pid_maps(5).
-pub(super) struct Mapping {
-    pub(super) addresses: Range<u64>,
-    /// `PF_R`, `PF_W` and `PF_X`.
-    pub(super) flags: u32,
-}
-
-impl Mapping {
-    pub(super) fn parse(line: &str) -> Option<Self> {
-        let mut fields = line.split(' ');
-        let (start, end) = fields.next()?.split_once('-')?;
-        let rights = fields.next()?;
-        let addresses = u64::from_str_radix(start, 16).ok()?..u64::from_str_radix(end, 16).ok()?;
-        let flag = |letter, flag| if rights.contains(letter) { flag } else { 0 };
-        let flags = libc::PF_R | flag('w', libc::PF_W) | flag('x', libc::PF_X);
-        rights.starts_with('r').then_some(Self { addresses, flags })
-    }
-}
 
 /// `Elf64_Nhdr` of `include/uapi/linux/elf.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -85,8 +65,8 @@ fn status(id: i32, it: user_regs_struct) -> Vec<u8> {
 /// `threads` are those of one process, each with the id that the guest sees.
 pub(crate) fn write(file: &File, threads: &[(i32, &Tracee)]) -> io::Result<()> {
     let Some((_, first)) = threads.first() else { return Ok(()) };
-    let mappings =
-        Vec::from_iter(fs::read_to_string(first.proc_entry("maps"))?.lines().filter_map(Mapping::parse));
+    let mut mappings = first.regions();
+    mappings.retain(|region| region.allows(libc::PROT_READ));
     let statuses = threads.iter().map(|(id, it)| note(libc::NT_PRSTATUS, &status(*id, it.registers.get())));
     // The auxiliary values tell `gdb` where the program lies. From there it finds the libraries.
     let auxiliary = note(libc::NT_AUXV, &fs::read(first.proc_entry("auxv"))?);
@@ -96,7 +76,10 @@ pub(crate) fn write(file: &File, threads: &[(i32, &Tracee)]) -> io::Result<()> {
     let len = notes.len() as u64;
     let mut segments = vec![Segment { kind: libc::PT_NOTE, flags: 0, offset, address: 0, len, align: 4 }];
     let mut offset = (offset + len).next_multiple_of(PAGE_BYTES);
-    for Mapping { addresses, flags } in mappings {
+    for region in mappings {
+        let flag = |access, flag| if region.allows(access) { flag } else { 0 };
+        let flags = libc::PF_R | flag(libc::PROT_WRITE, libc::PF_W) | flag(libc::PROT_EXEC, libc::PF_X);
+        let addresses = region.addresses;
         let address = addresses.start;
         let len = copy(first, addresses, file, offset)?;
         segments.push(Segment { kind: libc::PT_LOAD, flags, offset, address, len, align: PAGE_BYTES });

@@ -3,6 +3,7 @@
 pub(crate) mod core_file;
 mod cpu;
 mod elf;
+mod maps;
 mod page;
 mod pin;
 mod spin;
@@ -12,6 +13,7 @@ mod tracee;
 mod vdso;
 
 pub use cpu::{can_hide_rdrand, cpu_model};
+pub(crate) use maps::Region;
 pub(crate) use page::SharedPage;
 pub(crate) use pin::CorePin;
 pub(crate) use start::{USER_ID, WATCHDOG_PERIOD};

@@ -3,16 +3,14 @@
 //! A timer interrupts the thread at an arbitrary instruction, which must not affect the run. But if one turn of a loop
 //! changes neither registers nor memory, all turns are alike. The thread then stops at a fixed place in the loop.
 
-use std::fs;
 use std::hash::{DefaultHasher, Hasher};
 
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
 
-use super::core_file::Mapping;
 use super::sys::Until;
-use super::{Stop, Tracee};
+use super::{Region, Stop, Tracee};
 
 /// The most instructions in one turn.
 const TURN_MAX: usize = 300;
@@ -92,10 +90,9 @@ impl Tracee {
         let mut hash = DefaultHasher::new();
         let floats = ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread)?;
         floats.st_space.iter().chain(&floats.xmm_space).for_each(|word| hash.write_u32(*word));
-        let maps = fs::read_to_string(self.proc_entry("maps")).map_err(|_| Errno::ESRCH)?;
-        for Mapping { addresses, .. } in
-            maps.lines().filter_map(Mapping::parse).filter(|it| it.flags & libc::PF_W != 0)
-        {
+        let writable =
+            self.regions().into_iter().filter(|region| region.allows(libc::PROT_READ | libc::PROT_WRITE));
+        for Region { addresses, .. } in writable {
             for address in addresses.clone().step_by(PART_BYTES as usize) {
                 hash.write(&self.read_some(address, PART_BYTES.min(addresses.end - address) as usize));
             }

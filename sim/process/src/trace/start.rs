@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use bytemuck::{Pod, Zeroable, bytes_of};
+use nix::errno::Errno;
 use nix::libc::{self, user_regs_struct};
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
@@ -76,12 +77,7 @@ impl Tracee {
         random: [u8; 16],
     ) -> io::Result<Self> {
         // A group of its own keeps the terminal's signals away.
-        command
-            .current_dir("/")
-            .process_group(0)
-            .stdin(Stdio::null())
-            .stdout(Stdio::null())
-            .stderr(Stdio::null());
+        command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         sys::start_traced(&mut command);
         let process = Pid::from_raw(command.spawn()?.id() as i32);
         let this = Self::adopt(process, process, page)?;
@@ -111,6 +107,24 @@ impl Tracee {
         let path = self.page.stage(&[path.as_bytes(), &[0]].concat());
         self.call(Sysno::execve, [path, arguments, environment, 0, 0, 0])?;
         self.prepare_image(random, None).inspect_err(|_| self.kill_process())
+    }
+
+    /// Replaces the path of a new image on its stack. The kernel puts it there for `AT_EXECFN`, and as the argument of a
+    /// script's interpreter (execve(2)).
+    pub(crate) fn rename_program(&self, real: &str, shown: &str) -> nix::Result<()> {
+        assert_eq!(real.len(), shown.len(), "a program's path must be replaced in place");
+        if real == shown {
+            return Ok(());
+        }
+        let start = self.registers.get().rsp;
+        let stack = self.regions().into_iter().find(|region| region.addresses.contains(&start));
+        let bytes = self.read(start, (stack.ok_or(Errno::ESRCH)?.addresses.end - start) as usize)?;
+        for (address, text) in (start..).zip(bytes.windows(real.len())) {
+            if text == real.as_bytes() {
+                self.write(address, shown.as_bytes())?;
+            }
+        }
+        Ok(())
     }
 
     /// Runs `clone`, and returns the new thread. It is stopped before its first instruction.

@@ -92,6 +92,13 @@ pub(super) fn set_signal_record(thread: Pid, record: &SignalRecord) -> nix::Resu
     .map(drop)
 }
 
+/// The address whose access has raised the SIGSEGV at which a thread has stopped.
+pub(super) fn fault_address(thread: Pid) -> nix::Result<u64> {
+    let record = nix::sys::ptrace::getsiginfo(thread)?;
+    // SAFETY: the kernel has written the whole record, and any bytes are a valid raw pointer. It is never followed.
+    Ok(unsafe { record.si_addr() } as u64)
+}
+
 /// Makes a command start traced and with fixed addresses. It dies with the thread that starts it.
 pub(super) fn start_traced(command: &mut Command) {
     let prepare = || {

@@ -16,9 +16,9 @@ use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
-use super::cpu;
-use super::page::SharedPage;
+use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
 use super::sys::{self, Until};
+use super::{cpu, vdso};
 use crate::abi::{Ptr, SignalRecord};
 
 /// The length of the instruction `syscall`.
@@ -136,6 +136,24 @@ impl Tracee {
                 result => return Ok(result as u64),
             }
         }
+    }
+
+    /// After a [`Stop::Fault`] with SIGSEGV: the address that the instruction could not access.
+    pub(crate) fn fault_address(&self) -> nix::Result<u64> {
+        sys::fault_address(self.thread)
+    }
+
+    /// Lets `inject` make [calls](Self::call) after a [`Stop::Fault`]. The thread then repeats its instruction.
+    pub(crate) fn at_fault<T>(&self, inject: impl FnOnce() -> nix::Result<T>) -> nix::Result<T> {
+        let faulted = ptrace::getregs(self.thread)?;
+        // The thread is at no call of its own, so it borrows the instruction of the vDSO.
+        let rip = PAGE_ADDRESS + VDSO_AT + vdso::syscall_at() + SYSCALL_BYTES;
+        self.registers.set(user_regs_struct { rip, ..faulted });
+        self.is_at_entry.set(false);
+        let result = inject();
+        self.registers.set(faulted);
+        ptrace::setregs(self.thread, faulted)?;
+        result
     }
 
     /// Sets the registers for an injected call. Returns how many stops at calls it takes.

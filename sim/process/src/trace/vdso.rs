@@ -117,3 +117,9 @@ pub(super) fn image() -> Vec<u8> {
     put(&mut image, BYTES, &[]);
     image
 }
+
+/// The position of a `syscall` instruction in the image.
+pub(super) fn syscall_at() -> u64 {
+    let within_code = VDSO_CODE.windows(2).position(|bytes| bytes == [0x0f, 0x05]);
+    CODE_AT + within_code.expect("the vDSO falls back to real calls") as u64
+}
