@@ -7,7 +7,7 @@ use contract::{Bytes, EventKind, NodeId, Outcome, Time};
 use process::Exit;
 
 use crate::history::records::Records;
-use crate::report::{Ending, FindingKind, Subjects, Violation};
+use crate::report::{Ending, FindingKind, Fired, Subjects, Violation};
 use crate::services::deployment::Deployment;
 use crate::spec::ClientProtocol;
 
@@ -19,10 +19,21 @@ pub(super) struct Evidence {
 }
 
 impl Evidence {
-    pub(super) fn review(&self, ending: Ending, records: &Records, now: Time) -> Ending {
+    pub(super) fn review(&self, ending: Ending, records: &Records, fired: &[Fired], now: Time) -> Ending {
+        let is_silent_pass = ending == Ending::Passed && !records.invoked.is_empty() && records.answered == 0;
+        let lacks_liveness =
+            matches!(&ending, Ending::Violation(violation) if violation.kind == FindingKind::Liveness);
+        if (is_silent_pass || lacks_liveness)
+            && let Some(node) = (1..=self.nodes).map(NodeId).find(|node| self.deployment.awaits_set_up(*node))
+        {
+            return Ending::Undecided(format!("the set-up of {node} had not ended; lengthen `budget.time`"));
+        }
         match ending {
-            Ending::Violation(violation) => Ending::Violation(self.explain(violation, records, now)),
-            Ending::Passed if !records.invoked.is_empty() && records.answered == 0 => {
+            Ending::Violation(violation) => {
+                let violation = self.explain(violation, records, now);
+                self.blame_gaps(&violation, records, fired).unwrap_or(Ending::Violation(violation))
+            }
+            Ending::Passed if is_silent_pass => {
                 Ending::Undecided(format!("no operation was answered: {}", self.reason_for_silence(records)))
             }
             other => other,
@@ -51,6 +62,29 @@ impl Evidence {
         let involved = involved_values(&violation.subjects, records);
         writes.borrow().add_losses(&mut violation, &involved, records.violated_at.unwrap_or(now));
         violation
+    }
+
+    /// The ending of a run whose node may have stopped only because Seedbed lacks a part of Linux.
+    fn blame_gaps(&self, violation: &Violation, records: &Records, fired: &[Fired]) -> Option<Ending> {
+        let (node, _) = self.last_exit().filter(|_| violation.kind == FindingKind::NodeStopped)?;
+        let has_answered = match self.protocol {
+            Some(_) => records.answers.may_have_answered(node),
+            None => records.answered > 0,
+        };
+        // A node that has served did without the gap, and after a fault its recovery is the likelier cause.
+        if has_answered || fired.iter().any(|fault| fault.action.is_some()) {
+            return None;
+        }
+        let suspects = self.deployment.node(node).gaps.suspects(&violation.subjects.output);
+        if suspects.is_empty() {
+            return None;
+        }
+        let mut lines = vec![
+            format!("{node} may need what Seedbed does not support: {}", suspects.join(", ")),
+            violation.message.clone(),
+        ];
+        lines.extend_from_slice(&violation.evidence);
+        Some(Ending::Undecided(lines.join("\n  ")))
     }
 
     fn last_exit(&self) -> Option<(NodeId, Exit)> {

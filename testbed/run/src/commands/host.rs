@@ -58,5 +58,7 @@ pub fn missing_program(spec: &RunSpec) -> Option<String> {
         let texts = processes.flat_map(|process| &process.versions).chain(&given.client.command);
         texts.map(|text| expander.command(text, NodeId(node))).collect::<Vec<_>>()
     });
-    commands.into_iter().find(|command| command.locate().is_err()).map(|command| command.program)
+    let mut programs =
+        commands.map(|command| expander.project.host_path(&command.program).display().to_string());
+    programs.find(|program| Command::new(program, [""; 0]).locate().is_err())
 }

@@ -84,7 +84,7 @@ fn supervise(
         protocol: client.map(|client| client.speaks),
     };
     harness.review =
-        Some(Box::new(move |ending, records, _fired, now| evidence.review(ending, records, now)));
+        Some(Box::new(move |ending, records, fired, now| evidence.review(ending, records, fired, now)));
     let supervisor = Rc::new(ServiceSupervisor {
         deployment: Rc::clone(&deployment),
         console: protocol.clone().and_then(Protocol::console),

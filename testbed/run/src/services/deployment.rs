@@ -13,6 +13,7 @@ use program::Packet;
 use sim::{DiskEntry, World};
 
 use super::expansion::Expander;
+use super::gaps::GapLog;
 use super::model::Stage;
 use super::output::OutputLog;
 use super::writes::WriteLedger;
@@ -38,6 +39,7 @@ pub(crate) struct Deployment {
 pub(crate) struct NodeState {
     pub(super) is_set_up: bool,
     pub(super) mapped: MappedFiles,
+    pub(crate) gaps: GapLog,
     pub(super) linux: Weak<Linux>,
     /// The addresses on which it has ever accepted TCP.
     pub(crate) listening: BTreeSet<SocketAddrV4>,
@@ -87,6 +89,10 @@ impl Deployment {
     }
 
     pub(crate) fn before_down(&self, node: NodeId) {
+        let linux = self.node(node).linux.upgrade();
+        if let Some(linux) = linux {
+            linux.collect_stores();
+        }
         self.writes.borrow_mut().before_down(node, &self.disk(node));
     }
 

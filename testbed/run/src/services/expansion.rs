@@ -1,10 +1,10 @@
 //! Fills the templates of a run.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use contract::NodeId;
-use process::{Command, DATA};
+use process::{Command, DATA, HERE, Project};
 use serde_json::Value;
 
 use super::model::Service;
@@ -15,7 +15,7 @@ const CHECKED: &str = "templates are checked when a scenario or a replay is read
 
 pub(crate) struct Expander {
     /// The folder of the scenario's file.
-    pub(super) folder: PathBuf,
+    pub(crate) project: Project,
     services: Vec<Service>,
     nodes: u16,
     options: BTreeMap<String, String>,
@@ -26,7 +26,7 @@ impl Expander {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let options = spec.system.options.as_object().into_iter().flatten();
         Self {
-            folder: commands.folder.clone(),
+            project: Project::new(&commands.folder),
             services: Service::all_of(commands),
             nodes: spec.world.nodes,
             options: options.map(|(key, value)| (key.clone(), text(value))).collect(),
@@ -43,7 +43,7 @@ impl Expander {
     fn value(&self, name: &str) -> String {
         match name {
             "data" => DATA.to_owned(),
-            "here" => self.folder.display().to_string(),
+            "here" => HERE.to_owned(),
             option => self.options[option].clone(),
         }
     }
@@ -77,14 +77,10 @@ impl Expander {
             .expect(CHECKED);
         let own_files = Vec::from_iter(self.files(node).map(|(path, _)| Path::new(DATA).join(path)));
         let resolve = |(index, word): (usize, String)| {
-            let beside: PathBuf = self.folder.join(&word).components().collect();
+            let beside = self.project.guest_path(&word);
             // As in a shell, a program's name without a slash is looked up on the `PATH`.
-            let is_file = (index > 0 || word.contains('/')) && beside.is_file();
-            if is_file && !own_files.contains(&Path::new(DATA).join(&word)) {
-                beside.display().to_string()
-            } else {
-                word
-            }
+            let is_file = (index > 0 || word.contains('/')) && self.project.host_path(&beside).is_file();
+            if is_file && !own_files.contains(&Path::new(DATA).join(&word)) { beside } else { word }
         };
         let mut words = words.into_iter().enumerate().map(resolve);
         let mut command = Command::new(words.next().expect("a command has at least one word"), words);

@@ -3,16 +3,16 @@
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
-use std::path::Path;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 
 use contract::{Address, NodeId};
-use process::{Child, Command, Excess, Linux, MappedFiles, Observation, StartError};
+use process::{Child, Command, Excess, Gap, Linux, MappedFiles, Observation, StartError};
 use program::{Node, spawn};
 use serde_json::{Map, Value};
 
 use super::deployment::Deployment;
+use super::gaps::GAPS_MAX;
 use crate::nemesis::Wake;
 use crate::report::limit::{Exceeded, GuestResource};
 
@@ -44,7 +44,8 @@ impl GuestMachine {
         let observer = Rc::new(move |observation: Observation<'_>| observe(&observed, address, observation));
         let linux = Rc::new(or_end(deployment, address, Linux::boot(observer, mapped)).await);
         linux.set_poll_slack(deployment.poll_slack);
-        linux.reveal(&deployment.expander.folder);
+        linux.mount(deployment.expander.project.clone());
+        deployment.output.restart(address);
         let limited = Rc::clone(&linux);
         let ended = Rc::clone(deployment);
         drop(spawn(async move { ended.end_at_limit(exceeded(address, limited.halted().await)) }));
@@ -53,7 +54,11 @@ impl GuestMachine {
 
     /// Starts a command. With `answers`, lines of JSON on its standard output are answers to operations.
     pub(crate) async fn start(&self, command: &Command, answers: bool) -> Rc<GuestProcess> {
-        let process = self.launch(command).await;
+        let mut command = command.clone();
+        // A terminal changes the output of some programs, so only a node whose lines have a meaning gets one.
+        command.has_terminal =
+            matches!(self.address, Address::Node(_)) && self.deployment.output.has_patterns();
+        let process = self.launch(&command).await;
         let deployment = Rc::clone(&self.deployment);
         let of_output = Rc::clone(&process);
         drop(spawn(async move { of_output.read_output(&deployment, answers).await }));
@@ -65,9 +70,9 @@ impl GuestMachine {
         command
             .arguments
             .iter()
-            .map(Path::new)
+            .map(|word| self.deployment.expander.project.host_path(word))
             .filter(|path| path.is_absolute() && path.is_file())
-            .for_each(|path| self.linux.reveal(path));
+            .for_each(|path| self.linux.reveal(&path));
         let child = or_end(&self.deployment, self.address, self.linux.spawn(command)).await;
         let process = Rc::new(GuestProcess {
             child,
@@ -129,6 +134,7 @@ fn exceeded(machine: Address, excess: Excess) -> Exceeded {
     let of = |resource, most| Exceeded::Guest { machine, resource, most };
     match excess {
         Excess::Spin { thread, address } => Exceeded::Spin { machine, thread, address },
+        Excess::Busy { thread } => Exceeded::Busy { machine, thread },
         Excess::Threads(most) => of(GuestResource::Threads, most),
         Excess::Memory(most) => of(GuestResource::Memory, most),
         Excess::Files(most) => of(GuestResource::Files, most),
@@ -150,6 +156,10 @@ fn observe(deployment: &Deployment, machine: Address, observation: Observation<'
         Observation::SyncBegins(file) => {
             deployment.writes.borrow_mut().sync_begins(node, deployment.now(), file)
         }
+        Observation::RangeSyncBegins { file, offset, len } => deployment
+            .writes
+            .borrow_mut()
+            .range_sync_begins(node, deployment.now(), file, offset..offset + len),
         Observation::SyncEnds(file) => deployment.writes.borrow_mut().sync_ends(node, file),
         Observation::SyncFails(file) => {
             deployment.writes.borrow_mut().sync_fails(node, deployment.now(), file)
@@ -160,7 +170,22 @@ fn observe(deployment: &Deployment, machine: Address, observation: Observation<'
         Observation::UnsupportedCall(name) => {
             _ = deployment.report.borrow_mut().unsupported_calls.insert(name.to_owned())
         }
+        Observation::Gap(gap) => record_gap(deployment, machine, gap),
         Observation::Progress => deployment.alert(),
         _ => {}
+    }
+}
+
+fn record_gap(deployment: &Deployment, machine: Address, gap: &Gap) {
+    let mut report = deployment.report.borrow_mut();
+    let name = gap.to_string();
+    if !report.unsupported_calls.contains(&name) && report.gaps.len() < GAPS_MAX {
+        report.gaps.insert(name);
+    }
+    if let Address::Node(node) = machine {
+        deployment.node(node).gaps.add(gap);
+    }
+    if !gap.is_probe {
+        deployment.output.expect_error(machine);
     }
 }

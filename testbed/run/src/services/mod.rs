@@ -16,7 +16,11 @@ pub(crate) mod template;
 #[cfg(supervises)]
 pub(crate) mod deployment;
 #[cfg(supervises)]
+mod excerpt;
+#[cfg(supervises)]
 pub(crate) mod expansion;
+#[cfg(supervises)]
+pub(crate) mod gaps;
 #[cfg(supervises)]
 pub(crate) mod machine;
 #[cfg(supervises)]
