@@ -192,7 +192,7 @@ fn sweep_shows_only_the_warnings_of_all_its_passes() {
     dir.write("old/s.toml", format!("{SCENARIO}{fault}"));
     let line = format!("sweep old/s.toml --seeds 0..6 {NEVER_ANGRY}");
     has(&dir.line(&line).exits(0).out, &["warning: the fault `idle` never fired"]);
-    dir.write("old/node.sh", format!("[ $1 = tired ] && /bin/sync .\nset fine\n{NODE}"));
+    dir.write("old/node.sh", format!("/bin/sleep 0.01\n[ $1 = tired ] && /bin/sync .\nset fine\n{NODE}"));
     let swept = dir.line(&line).exits(0).out;
     assert!(!swept.contains("never fired"), "{swept}");
 }
