@@ -188,7 +188,8 @@ fn old_or_lone_replay_names_the_folder_that_it_runs() {
 #[test]
 fn sweep_shows_only_the_warnings_of_all_its_passes() {
     let Some(dir) = project("sweep-warnings") else { return };
-    let fault = "[[fault]]\nname = 'idle'\nkind = 'kill'\nat = '0s'\nbefore = 'sync'\nrestart-after = '1ms'";
+    let fault =
+        "[[fault]]\nname = 'idle'\nkind = 'kill'\nat = '0s'\nbefore = 'sync-folder'\nrestart-after = '1ms'";
     dir.write("old/s.toml", format!("{SCENARIO}{fault}"));
     let line = format!("sweep old/s.toml --seeds 0..6 {NEVER_ANGRY}");
     has(&dir.line(&line).exits(0).out, &["warning: the fault `idle` never fired"]);
