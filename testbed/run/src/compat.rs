@@ -137,7 +137,7 @@ impl From<&Plan> for RunSpec {
             spares_recovery: false,
             spares_set_up: false,
             read_back: Default::default(),
-            vacuity: Default::default(),
+            all_nodes_serve: false,
             zones: plan.zones,
             founders: plan.founders,
             checks: plan.checks,

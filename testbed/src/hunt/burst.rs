@@ -14,8 +14,8 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use crate::plan::{
-    Action, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Settings, Target, Targets,
-    Trigger,
+    Action, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, SWARM_PREFIX, Settings,
+    Target, Targets, Trigger,
 };
 use crate::planning::branch::FiredScheduleEntry;
 use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
@@ -46,8 +46,6 @@ const DISRUPTIONS: &[(Kind, Option<Event>)] = &[
 ];
 /// The faults that may follow a rare state at once.
 const REFLEXES: [Kind; 5] = [Kind::Crash, Kind::Crash, Kind::Partition, Kind::Partition, Kind::Campaign];
-/// The start of the names of a swarm's faults.
-const PREFIX: &str = "swarm-";
 /// How many tactics a burst has.
 const TACTICS: RangeInclusive<usize> = 3..=6;
 /// The chance that a tactic is inherited.
@@ -249,7 +247,7 @@ impl FaultBurstPlanner<'_> {
     /// Shortens some faults in force, and returns when each ends.
     fn heal(&self, past: &mut [FiredScheduleEntry], rng: &mut ChaCha8Rng) -> Vec<Time> {
         let end = |FiredScheduleEntry { at, entry }: &mut FiredScheduleEntry| {
-            let fault = entry.fault_mut().filter(|fault| fault.name.starts_with(PREFIX))?;
+            let fault = entry.fault_mut().filter(|fault| fault.name.starts_with(SWARM_PREFIX))?;
             let (begun, lasts) = (*at, fault.action.lasts.as_mut()?);
             let least = (self.at.since(begun) + Duration::from_nanos(1)).max(self.swarm.lasts.min());
             // Never shorten a swizzle fault. It blocks and unblocks links at times derived from its duration, so a new
@@ -264,7 +262,7 @@ impl FaultBurstPlanner<'_> {
 }
 
 fn fault(trigger: Trigger, action: Action) -> PlannedFault {
-    PlannedFault { id: 0, name: format!("{PREFIX}{}", action.kind), trigger, action }
+    PlannedFault { id: 0, name: format!("{SWARM_PREFIX}{}", action.kind), trigger, action }
 }
 
 /// Retargets a single-node fault at `node`.

@@ -6,11 +6,11 @@ use run::cost::COSTS;
 
 use super::RandomStreams;
 use crate::measure::Expectation;
-use crate::plan::{Core, Kind, Liveness, Sometimes};
+use crate::plan::{Core, Liveness, Sometimes};
 use crate::programs::SetupSummary;
 use crate::registry::{self, STABILITY};
 use crate::scenario::Scenario;
-use crate::spec::{ReadBackSpec, RecoverySpec, SystemSpec, VacuitySpec};
+use crate::spec::{ReadBackSpec, RecoverySpec, SystemSpec};
 use crate::usual::UsualClaim;
 
 /// Gives a property that must hold eventually its time without faults. Demands no answers of a system without clients.
@@ -58,17 +58,6 @@ impl Scenario {
         read_back.after_restarts = is_on;
         read_back.at_end = is_on;
         read_back
-    }
-
-    pub(super) fn vacuity(&self, runs_commands: bool) -> VacuitySpec {
-        let mut vacuity = VacuitySpec::default();
-        // An experiment may expect that no write succeeds, as in a minority.
-        vacuity.needs_write = runs_commands || self.file.expectations.is_empty();
-        vacuity.all_nodes_serve = self.file.check.all_nodes_serve;
-        // A `chance` fires under the names of its points.
-        let listed = self.faults.iter().filter(|fault| fault.action.kind != Kind::Chance);
-        vacuity.listed_faults = listed.map(|fault| fault.name.clone()).collect();
-        vacuity
     }
 
     pub(super) fn monitors(&self) -> Vec<String> {

@@ -161,7 +161,7 @@ impl Scenario {
             || self.swarm.as_ref().is_some_and(|swarm| swarm.kinds.contains(&Kind::Redeliver));
         spec.recovery = self.recovery(choices);
         spec.read_back = self.read_back(runs_commands);
-        spec.vacuity = self.vacuity(runs_commands);
+        spec.all_nodes_serve = file.check.all_nodes_serve;
         spec.warm_up = file.budget.warm_up.as_ref().map(|given| choices.make("budget.warm-up", &given.value));
         spec.staleness =
             file.check.staleness.as_ref().map(|given| choices.make("check.staleness", &given.value));

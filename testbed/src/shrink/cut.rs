@@ -7,7 +7,7 @@ use contract::Time;
 use super::fault_reductions::as_struck;
 use super::search::ShrinkSearch;
 use crate::plan::Trigger;
-use crate::spec::{RunSpec, VacuitySpec};
+use crate::spec::RunSpec;
 
 /// The resolution of the search for the earliest end.
 const TIME_GRAIN: Duration = Duration::from_millis(20);
@@ -31,7 +31,7 @@ impl ShrinkSearch<'_> {
     /// Drops all other expectations, and the demand for progress. A smaller run could miss them even without the bug.
     fn expect_less(&mut self) {
         // This changes no event, and judges only runs without a violation.
-        self.best.spec.vacuity = VacuitySpec::default();
+        self.best.spec.all_nodes_serve = false;
         if !self.needs_whole_run()
             && let Some(liveness) = &mut self.best.spec.checks.liveness
         {

@@ -113,11 +113,8 @@ pub struct UnsavedReplay {
 }
 
 fn in_format_2<S: Serializer>(replay: &SavedRun, serializer: S) -> Result<S::Ok, S::Error> {
-    let mut converted = SavedRun::from(Replay::from(replay.clone())).spec;
-    // These demands only judge a pass, so a failure reproduces without them.
-    converted.vacuity.clone_from(&replay.spec.vacuity);
     // Format 2 has no place for commands and other new settings.
-    if converted != replay.spec {
+    if SavedRun::from(Replay::from(replay.clone())).spec != replay.spec {
         return replay.serialize(serializer);
     }
     Replay::from(replay.clone()).serialize(serializer)

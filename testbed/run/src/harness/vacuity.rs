@@ -7,14 +7,14 @@ use contract::NodeId;
 use crate::history::records::Records;
 use crate::report::{Fired, RunWarning};
 use crate::spec::RunSpec;
-use crate::spec::plan::origin;
+use crate::spec::plan::{Kind, SWARM_PREFIX, origin};
 
 /// Why the run proves nothing. A node with a `damaged` disk may stay down.
 pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Option<String> {
     let written = &records.written;
     let unread = written.epochs.len() - written.read_at_end;
     if !records.has_acknowledged_write() {
-        if spec.vacuity.needs_write && written.invoked > 0 {
+        if needs_write(spec) && written.invoked > 0 {
             let what =
                 if records.answered == 0 { "no operation was answered" } else { "no write was acknowledged" };
             return Some(with_cause(what, written.last_failure.as_deref()));
@@ -24,9 +24,13 @@ pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Op
         return Some(with_cause(&what, records.last_failure.as_deref()));
     }
     let silent = records.answers.silent_nodes().into_iter().find(|node| !damaged.contains(node))?;
-    spec.vacuity
-        .all_nodes_serve
-        .then(|| format!("{silent} never answered, but `check.all-nodes-serve` is set"))
+    spec.all_nodes_serve.then(|| format!("{silent} never answered, but `check.all-nodes-serve` is set"))
+}
+
+/// A shrunk run may have kept only writes that fail. An experiment may expect that none succeeds, as in a minority.
+fn needs_write(spec: &RunSpec) -> bool {
+    let is_experiment = spec.system.commands.is_none() && !spec.expectations.is_empty();
+    spec.only.is_none() && !is_experiment
 }
 
 fn with_cause(what: &str, cause: Option<&str>) -> String {
@@ -34,9 +38,15 @@ fn with_cause(what: &str, cause: Option<&str>) -> String {
 }
 
 pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[Fired]) -> BTreeSet<RunWarning> {
-    let has_fired = |name: &str| fired.iter().any(|it| it.action.is_some() && origin(&it.name) == name);
-    let idle = spec.vacuity.listed_faults.iter().filter(|name| !has_fired(name));
-    let mut warnings = BTreeSet::from_iter(idle.cloned().map(RunWarning::IdleFault));
+    // A `chance` fires under the names of its points.
+    let listed =
+        spec.faults().filter(|it| !it.name.starts_with(SWARM_PREFIX) && it.action.kind != Kind::Chance);
+    let mut idle = BTreeSet::from_iter(listed.map(|fault| origin(&fault.name)));
+    for struck in fired.iter().filter(|fired| fired.action.is_some()) {
+        idle.remove(origin(&struck.name));
+    }
+    let mut warnings =
+        BTreeSet::from_iter(idle.into_iter().map(|name| RunWarning::IdleFault(name.to_owned())));
     warnings.extend(records.answers.silent_nodes().into_iter().map(RunWarning::SilentNode));
     warnings.extend(records.written.lacks_reads.then_some(RunWarning::NoReads));
     warnings

@@ -12,11 +12,11 @@ mod maelstrom;
 mod placement;
 pub mod plan;
 pub(crate) mod protocols;
+mod read_back;
 mod recovery;
 pub mod saved;
 mod schedule;
 mod sql;
-mod vacuity;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -37,10 +37,10 @@ use self::plan::{
     WorkloadPlan,
 };
 pub use self::protocols::ClientProtocol;
+pub use self::read_back::ReadBackSpec;
 pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
 pub use self::sql::SqlSpec;
-pub use self::vacuity::{ReadBackSpec, VacuitySpec};
 use crate::measure::Expectation;
 
 /// The usual warm-up is a quarter of the run, but at most this long.
@@ -114,9 +114,9 @@ pub struct RunSpec {
     /// When clients read their writes back.
     #[serde(default, skip_serializing_if = "is_default")]
     pub read_back: ReadBackSpec,
-    /// The things that must have happened for a pass.
+    /// Whether the run is inconclusive if clients try a node and it never answers.
     #[serde(default, skip_serializing_if = "is_default")]
-    pub vacuity: VacuitySpec,
+    pub all_nodes_serve: bool,
     /// The expectations about the run's measures.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub expectations: Vec<Expectation>,
@@ -235,7 +235,7 @@ impl RunSpec {
             spares_set_up: false,
             recovery: RecoverySpec::default(),
             read_back: ReadBackSpec::default(),
-            vacuity: VacuitySpec::default(),
+            all_nodes_serve: false,
             expectations: Vec::new(),
             until,
             warm_up: None,

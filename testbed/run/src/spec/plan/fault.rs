@@ -31,6 +31,9 @@ pub fn origin(name: &str) -> &str {
     name.split_once('#').map_or(name, |(origin, _)| origin)
 }
 
+/// The names of a swarm's faults begin with this.
+pub const SWARM_PREFIX: &str = "swarm-";
+
 /// When a fault strikes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]

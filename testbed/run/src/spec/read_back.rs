@@ -1,0 +1,14 @@
+//! The reads that look for lost writes. Each is off by default.
+
+use serde::{Deserialize, Serialize};
+
+/// When clients read the keys that they have written.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+#[non_exhaustive]
+pub struct ReadBackSpec {
+    /// After a node has stopped or started, before a key is written again.
+    pub after_restarts: bool,
+    /// After the load, through every node.
+    pub at_end: bool,
+}
