@@ -188,8 +188,7 @@ fn node_that_stops_at_a_gap_makes_the_run_inconclusive() {
 #[test]
 fn gap_excuses_no_stop_after_a_probe_an_answer_or_a_fault() {
     let Some(dir) = dir("guest-probes", &[]) else { return };
-    let probes =
-        "import threading\nos.path.exists('/proc/cpuinfo')\nthreading.Thread().start()\nopen('missing')";
+    let probes = "import socket, threading\nsocket.create_server(('', 80), reuse_port=True)\nos.path.exists('/proc/cpuinfo')\nthreading.Thread().start()\nopen('missing')";
     has(&run_script(&dir, probes, "").exits(1).out, &["/proc/cpuinfo"]);
     run_script(&dir, &format!("{SERVE}; time.sleep(1); os.mkfifo('f')"), "").exits(1);
     run_script(&dir, "time.sleep(2)\nos.mkfifo('f')", &fault("kill", "1s")).exits(1);

@@ -9,8 +9,16 @@ use syscalls::Sysno;
 
 use crate::calls::call_name;
 
-/// Runtimes and C libraries try these calls at their start, beside those that the table refuses.
-const PROBED_CALLS: [Sysno; 3] = [Sysno::pidfd_open, Sysno::get_mempolicy, Sysno::mincore];
+/// Runtimes and common tools try these calls, beside those that the table refuses.
+const PROBED_CALLS: [Sysno; 7] = [
+    Sysno::fgetxattr,
+    Sysno::fsetxattr,
+    Sysno::get_mempolicy,
+    Sysno::getxattr,
+    Sysno::lgetxattr,
+    Sysno::mincore,
+    Sysno::pidfd_open,
+];
 
 /// They also look at these files and folders, mostly for the size and the limits of the machine.
 const PROBED_FILES: [&str; 18] = [
@@ -35,8 +43,13 @@ const PROBED_FILES: [&str; 18] = [
 ];
 
 /// Allocators and runtimes try these options of `prctl`.
-const PROBED_PROCESS_OPTIONS: [i32; 4] =
-    [libc::PR_SET_VMA, libc::PR_GET_THP_DISABLE, libc::PR_SET_THP_DISABLE, libc::PR_CAPBSET_READ];
+const PROBED_PROCESS_OPTIONS: [i32; 5] = [
+    libc::PR_SET_VMA,
+    libc::PR_GET_THP_DISABLE,
+    libc::PR_SET_THP_DISABLE,
+    libc::PR_CAPBSET_READ,
+    libc::PR_SET_PDEATHSIG,
+];
 
 /// A request of a guest that failed or was ignored, although Linux would have served it. It displays as a short name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,6 +75,8 @@ pub(crate) enum Feature {
         level: i32,
         option: i32,
     },
+    /// An address is taken, and the socket has asked to share it.
+    SharedPort,
     ProcessOption(i32),
     AddressFamily(i32),
     AllocationMode,
@@ -114,14 +129,18 @@ impl Feature {
     fn is_probed(&self) -> bool {
         match self {
             Self::Call(number, _) => PROBED_CALLS.iter().any(|call| call.id() as u64 == *number),
+            // The JVM looks for the folder of its own thread.
+            Self::File(path) if path.strip_prefix("/proc/").is_some_and(|id| id.parse::<u32>().is_ok()) => {
+                true
+            }
             Self::File(path) => PROBED_FILES.iter().any(|probed| Path::new(path).starts_with(probed)),
             Self::ProcessOption(option) => PROBED_PROCESS_OPTIONS.contains(option),
             Self::AddressFamily(family) => *family == libc::AF_INET6,
-            // Without it a second `bind` fails. Libraries set the other common options on every socket.
-            Self::SocketOption { level: libc::SOL_SOCKET, option: libc::SO_REUSEPORT } => false,
+            // `cp` tries it for every file.
+            Self::Ioctl(request) => *request as libc::Ioctl == libc::FICLONE,
             Self::SocketOption { level, option } => common_option_name(*level, *option).is_some(),
             Self::RefusedCall(_) | Self::AllocationMode | Self::UnnamedFile => true,
-            Self::Ioctl(_) | Self::SignalDrivenIo | Self::ProgramOnVolume | Self::HostDescriptors => false,
+            Self::SharedPort | Self::SignalDrivenIo | Self::ProgramOnVolume | Self::HostDescriptors => false,
         }
     }
 }
@@ -170,6 +189,7 @@ impl fmt::Display for Gap {
             Feature::AddressFamily(libc::AF_INET6) => f.write_str("AF_INET6"),
             Feature::AddressFamily(family) => write!(f, "address family {family}"),
             Feature::AllocationMode => f.write_str("fallocate (modes)"),
+            Feature::SharedPort => f.write_str("SO_REUSEPORT"),
             Feature::UnnamedFile => f.write_str("O_TMPFILE"),
             Feature::SignalDrivenIo => f.write_str("O_ASYNC"),
             Feature::ProgramOnVolume => f.write_str("execve (of a file that a guest wrote)"),

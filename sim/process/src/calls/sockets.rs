@@ -194,12 +194,13 @@ impl Call<'_> {
                 .await;
             created.map_err(|errno| if errno == Errno::EEXIST { Errno::EADDRINUSE } else { errno })?;
         }
-        Ok(socket.bind(name, &self.kernel.unix_names).await.map(|()| 0)?)
+        socket.bind(name, &self.kernel.unix_names).await.map_err(|errno| address_error(&socket, errno))?;
+        Ok(0)
     }
 
     pub(super) fn listen(&self, descriptor: Fd, backlog: u32) -> Reply {
         let socket = self.socket_of(descriptor)?;
-        socket.listen(backlog as usize)?;
+        socket.listen(backlog as usize).map_err(|errno| address_error(&socket, errno))?;
         if let SocketName::Internet(address) = *socket.local.borrow() {
             (self.kernel.observer)(Observation::Listens(address));
         }
@@ -334,6 +335,16 @@ impl Call<'_> {
         self.put(header.field(offset_of!(Message, ancillary_len)), 0_u64)?;
         self.put(header.field(offset_of!(Message, flags)), 0_u32)?;
         Ok(len)
+    }
+}
+
+/// With `SO_REUSEPORT`, Linux might have let the socket share a taken address (socket(7)).
+fn address_error(socket: &Socket, errno: Errno) -> Exception {
+    let would_share = socket.options.borrow().contains_key(&(libc::SOL_SOCKET, libc::SO_REUSEPORT));
+    if errno == Errno::EADDRINUSE && would_share {
+        Exception::Lacks(Feature::SharedPort, errno)
+    } else {
+        errno.into()
     }
 }
 

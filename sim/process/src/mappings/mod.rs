@@ -9,7 +9,7 @@
 //!
 //! The real memory map says where a file is mapped. So `munmap`, `fork` and `exec` need no bookkeeping.
 //!
-//! *Not modelled:* the SIGBUS of a store into a hole on a full disk.
+//! *Not modelled:* the SIGBUS of a store into a hole on a full disk, and that Btrfs undoes the stores of a failed sync.
 
 mod traps;
 
