@@ -124,6 +124,14 @@ fn faults_wait_for_the_set_up_and_keep_their_end() {
 }
 
 #[test]
+fn resumed_sweep_forgets_the_passes_of_an_edited_script() {
+    let Some(dir) = memory("resumed-edit") else { return };
+    dir.line("sweep m.toml --seeds 0..1 --resume").exits(0);
+    dir.write("memory.py", MEMORY.replace("pairs.get", "{}.get"));
+    dir.line("sweep m.toml --seeds 0..1 --resume").exits(1);
+}
+
+#[test]
 fn redis_client_follows_moved() {
     let Some(dir) = dir("moved", &["redis-server"]) else { return };
     let redirect = r#"

@@ -5,7 +5,8 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use run::commands::examine_host;
+use run::RunSpec;
+use run::commands::{examine_host, named_files};
 use run::report::GuestReport;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -49,6 +50,11 @@ impl Fingerprints {
     pub fn changed_folders(&self) -> Vec<String> {
         changed(&self.folders).collect()
     }
+}
+
+/// The hashes of the files that a run's commands name. Unlike [`Fingerprints`], they are known before the run.
+pub(crate) fn of_named_files(spec: &RunSpec) -> Vec<String> {
+    named_files(spec).iter().flat_map(|path| hash(path)).collect()
 }
 
 fn changed(saved: &BTreeMap<String, String>) -> impl Iterator<Item = String> {

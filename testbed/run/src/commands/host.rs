@@ -1,7 +1,9 @@
 //! Checks the real machine before a run.
 
 use std::cell::RefCell;
+use std::collections::BTreeSet;
 use std::io;
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use contract::{NodeId, Seed, Time};
@@ -51,14 +53,32 @@ pub fn examine_host() -> io::Result<HostFacts> {
 
 /// The first program of a run that this machine lacks.
 pub fn missing_program(spec: &RunSpec) -> Option<String> {
-    let given = spec.system.commands.as_ref()?;
+    host_commands(spec).into_iter().find(|command| command.locate().is_err()).map(|command| command.program)
+}
+
+/// The programs of a run, and the files among their arguments.
+pub fn named_files(spec: &RunSpec) -> BTreeSet<PathBuf> {
+    let mut files = BTreeSet::new();
+    for command in host_commands(spec) {
+        files.extend(command.locate());
+        let arguments = command.arguments.iter().map(PathBuf::from);
+        files.extend(arguments.filter(|path| path.is_absolute() && path.is_file()));
+    }
+    files
+}
+
+/// Each command of a run, with the paths of the host.
+fn host_commands(spec: &RunSpec) -> Vec<Command> {
+    let Some(given) = &spec.system.commands else { return Vec::new() };
     let expander = Expander::new(spec, given);
-    let commands = (1..=spec.world.nodes).flat_map(|node| {
-        let processes = expander.service(NodeId(node)).processes.iter();
-        let texts = processes.flat_map(|process| &process.versions).chain(&given.client.command);
-        texts.map(|text| expander.command(text, NodeId(node))).collect::<Vec<_>>()
-    });
-    let mut programs =
-        commands.map(|command| expander.project.host_path(&command.program).display().to_string());
-    programs.find(|program| Command::new(program, [""; 0]).locate().is_err())
+    let on_host = |word: &String| expander.project.host_path(word).display().to_string();
+    let mut commands = Vec::new();
+    for node in (1..=spec.world.nodes).map(NodeId) {
+        let processes = expander.service(node).processes.iter();
+        for text in processes.flat_map(|process| &process.versions).chain(&given.client.command) {
+            let command = expander.command(text, node);
+            commands.push(Command::new(on_host(&command.program), command.arguments.iter().map(on_host)));
+        }
+    }
+    commands
 }

@@ -13,7 +13,9 @@ mod host;
 #[cfg_attr(not(supervises), path = "unavailable.rs")]
 mod supervised;
 
-pub use self::supervised::{HostFacts, check_pattern, examine_host, missing_program, run, run_with_setup};
+pub use self::supervised::{
+    HostFacts, check_pattern, examine_host, missing_program, named_files, run, run_with_setup,
+};
 use crate::services::model::Service;
 pub use crate::services::template::{
     NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, TemplateError, placeholders,

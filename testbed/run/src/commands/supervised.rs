@@ -10,7 +10,7 @@ use serde_json::Value;
 use sim::fault::Fault;
 
 use super::evidence::Evidence;
-pub use super::host::{HostFacts, examine_host, missing_program};
+pub use super::host::{HostFacts, examine_host, missing_program, named_files};
 use crate::programs::{self, States, Supervisor, Testbed};
 use crate::protocol::{self, Protocol};
 use crate::report::limit::{Ask, Unfinished};

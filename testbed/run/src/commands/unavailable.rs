@@ -1,6 +1,9 @@
 //! Stands in for `supervised.rs` in a build that cannot run commands. Scenarios and replays with commands are refused when
 //! they are read, so nothing here has work to do.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
 use super::UNAVAILABLE;
 use crate::programs::Testbed;
 use crate::report::limit::{Ask, Unfinished};
@@ -35,6 +38,11 @@ pub fn check_pattern(_: &str) -> Result<(), String> {
 /// Finds nothing.
 pub fn missing_program(_: &RunSpec) -> Option<String> {
     None
+}
+
+/// Finds nothing.
+pub fn named_files(_: &RunSpec) -> BTreeSet<PathBuf> {
+    BTreeSet::new()
 }
 
 /// Always panics.

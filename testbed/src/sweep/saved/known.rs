@@ -7,7 +7,10 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
+use contract::Seed;
+
 use super::{SweepError, fingerprint};
+use crate::fingerprint::of_named_files;
 use crate::scenario::{Scenario, Source};
 use crate::sweep::{RunRecord, Work};
 
@@ -23,7 +26,9 @@ impl RunRecordCache {
         fs::create_dir_all(&folder).map_err(SweepError::io(&folder))?;
         let file = |scenario: &Scenario| {
             let Source { text, set, row, file: _ } = scenario.source();
-            let key = fingerprint::of(&(&program, text, set, row, work.bug, work.seeds.salt()));
+            // A command's code is no part of this program, and an edit must not keep its old passes.
+            let commands = scenario.spec(Seed(0), None).ok().map(|spec| of_named_files(&spec));
+            let key = fingerprint::of(&(&program, commands, text, set, row, work.bug, work.seeds.salt()));
             folder.join(format!("{}.jsonl", &key[..32]))
         };
         Ok(Self { files: work.scenarios.iter().map(file).collect() })
