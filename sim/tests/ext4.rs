@@ -259,3 +259,15 @@ fn synced_write_to_an_old_block_may_lie_beyond_the_durable_size() {
     disk.call(file.sync_range(1..2, SyncScope::Data));
     disk.leaves(&["f=a", "f=ab0", "f=ab0c"]);
 }
+
+#[test]
+fn fdatasync_commits_nothing_for_an_append_that_it_does_not_write() {
+    let disk = Disk::ext4();
+    let file = disk.durable("f", &pages("a"));
+    disk.create("g", "");
+    disk.write(&file, PAGE, "b");
+    disk.call(file.sync_range(0..1, SyncScope::Data));
+    disk.call(file.set_len(PAGE));
+    disk.call(file.sync_data());
+    disk.leaves(&["f=a", "f=a g="]);
+}

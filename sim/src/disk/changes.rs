@@ -174,10 +174,12 @@ impl Disk {
     }
 
     fn flush_ends(&mut self, file: &SharedInode, coverage: &Coverage, commits: u64, fate: FlushFate) {
+        let resized_at = file.borrow().resize_position(coverage.generation);
         match fate {
             FlushFate::Done => {
                 self.commit(commits);
-                file.borrow_mut().apply_commits(self.tree.committed());
+                // A resize that left the size on the disk as it was needs no commit.
+                file.borrow_mut().apply_commits(self.tree.committed().max(resized_at));
                 file.borrow_mut().make_durable(coverage);
                 if self.sync_covers_name {
                     self.tree.sync_name_of(file);
@@ -186,10 +188,7 @@ impl Disk {
             FlushFate::Lies => {}
             FlushFate::Fails(manner) => {
                 // The failure takes the undo records that a lost cut would need. ext4 may commit the cut at any time.
-                let resized_at = file.borrow().log.as_ref().and_then(|log| log.resize_position());
-                if let Some(position) = resized_at {
-                    self.tree.sync_ends(position);
-                }
+                self.tree.sync_ends(resized_at);
                 file.borrow_mut().apply_commits(self.tree.committed());
                 file.borrow_mut().flush_fails(coverage, manner);
             }

@@ -30,6 +30,8 @@ pub(crate) struct MetadataLog {
     fills: VecDeque<Fill>,
     /// The pages that certainly have no block yet (`delalloc`), each with the generation of its fill.
     delayed: BTreeMap<usize, u64>,
+    /// An early write-back has given blocks to the fills up to this generation.
+    allocated_through: u64,
     /// A commit may have followed the appends up to this generation.
     exposed_through: u64,
     /// The position that `fdatasync` commits (`i_datasync_tid`).
@@ -115,9 +117,27 @@ impl MetadataLog {
         self.exposed_through = self.exposed_through.max(generation);
     }
 
-    /// The position of the latest resize that may be uncommitted.
-    pub(crate) fn resize_position(&self) -> Option<u64> {
-        self.resizes().next_back().map(|entry| entry.position)
+    /// Whether the journal may have this size already.
+    fn may_have_size(&self, size: u64) -> bool {
+        let apply = |before: u64, entry: &Entry| match entry.effect {
+            Effect::Resize => entry.size,
+            Effect::Growth | Effect::Content => before.max(entry.size),
+        };
+        self.entries.iter().fold(self.durable_size, apply) == size
+            || self.appends.iter().any(|append| append.has_block && append.size == size)
+    }
+
+    /// Whether a resize has removed the byte at an offset since a generation.
+    fn is_cut_off(&self, generation: u64, offset: u64) -> bool {
+        self.resizes().any(|cut| cut.generation > generation && cut.size <= offset)
+    }
+
+    fn live_fills(&self) -> impl Iterator<Item = &Fill> {
+        self.fills.iter().filter(|fill| !self.is_cut_off(fill.generation, (fill.page * PAGE) as u64))
+    }
+
+    fn live_appends(&self) -> impl Iterator<Item = &Append> {
+        self.appends.iter().filter(|append| !self.is_cut_off(append.generation, append.size - 1))
     }
 
     fn resizes(&self) -> impl DoubleEndedIterator<Item = &Entry> {
@@ -135,6 +155,7 @@ impl MetadataLog {
 
     pub(super) fn begin_early_write_back(&mut self, coverage: &Coverage, position: u64) {
         self.delayed.clear();
+        self.allocated_through = coverage.generation;
         self.data_position = position;
         self.add_entry(position, coverage, Effect::Content);
     }
@@ -155,9 +176,14 @@ impl MetadataLog {
     /// Returns the position that a sync commits (`ext4_fsync_journal`).
     pub(crate) fn begin_sync(&mut self, pages: Range<usize>, scope: SyncScope, position: u64) -> u64 {
         // The allocation of blocks joins the running transaction.
-        if self.delayed.range(pages).next().is_some() {
+        if self.delayed.range(pages.clone()).next().is_some() {
             self.data_position = position;
         }
+        // Other new blocks and sizes entered the journal no sooner than their write.
+        let fills = self.live_fills().map(|fill| (fill.page, fill.position));
+        let appends = self.live_appends().map(|append| (last_page(append.size), append.position));
+        let covered = fills.chain(appends).filter(|(page, _)| pages.contains(page));
+        self.data_position = covered.map(|(_, position)| position).fold(self.data_position, u64::max);
         // Linux writes whole folios, so pages outside the range may get blocks too.
         self.delayed.clear();
         match scope {
@@ -171,12 +197,8 @@ impl MetadataLog {
     /// Only appends and new blocks move it (`ext4_da_do_write_end`). So a write to an old block can be synced, and still
     /// lie beyond the size on the disk.
     pub(crate) fn size_after_writing(&self, pages: &Range<usize>, size: u64) -> u64 {
-        let is_cut_off = |generation: u64, end: u64| {
-            self.resizes().any(|cut| cut.generation > generation && cut.size < end)
-        };
-        let fills = self.fills.iter().filter(|it| !is_cut_off(it.generation, (it.page * PAGE) as u64 + 1));
-        let appends = self.appends.iter().filter(|it| !is_cut_off(it.generation, it.size));
-        let ends = fills.map(|it| ((it.page + 1) * PAGE) as u64).chain(appends.map(|it| it.size));
+        let fills = self.live_fills().filter(|fill| fill.generation > self.allocated_through);
+        let ends = fills.map(|it| ((it.page + 1) * PAGE) as u64).chain(self.live_appends().map(|it| it.size));
         ends.filter(|end| pages.contains(&last_page(*end))).max().map_or(0, |end| end.min(size))
     }
 
@@ -273,9 +295,6 @@ impl Inode {
                 let has_block = !log.delayed.contains_key(&page);
                 log.appends.push_back(Append { position, generation, size, has_block });
             }
-            if fills || grows {
-                log.data_position = position;
-            }
         }
         let log = self.log();
         // An overwrite changes the inode only if `mtime` moves (`file_update_time`).
@@ -292,11 +311,21 @@ impl Inode {
         self.log();
         let generation = self.cut(size);
         let log = self.log();
+        // `ext4_do_update_inode` compares the size with the one on the disk.
+        if !log.may_have_size(size) {
+            log.data_position = position;
+        }
         log.entries.push_back(Entry { position, generation, size, effect: Effect::Resize });
         log.delayed.retain(|page, _| ((page * PAGE) as u64) < size);
-        log.data_position = position;
+        log.inode_position = position;
         log.modified = now;
         log.was_emptied |= size == 0;
+    }
+
+    /// The position of the latest resize up to a generation, or 0 if all have been applied.
+    pub(in crate::disk) fn resize_position(&self, generation: u64) -> u64 {
+        let mut resizes = self.log.iter().flat_map(|log| log.resizes());
+        resizes.rfind(|entry| entry.generation <= generation).map_or(0, |entry| entry.position)
     }
 
     /// Applies the entries that the journal has committed.
