@@ -369,6 +369,8 @@ fn own_server_replaces_a_node_in_the_simulator() {
     let text = format!(
         r#"
 name = "own-server"
+# The final reads would start the removed node again.
+check.read-back = false
 [cluster]
 nodes = 4
 clients = 4
