@@ -1,4 +1,4 @@
-"""Five stores behind HTTP. `stores.py NAME wrong` loses data in that store's way, and `stores.py NAME right` does not.
+"""Five stores. `stores.py NAME wrong` loses data in that store's way, and `stores.py NAME right` does not.
 
 A disk error ends the process, so Seedbed reboots its node.
 """
@@ -95,7 +95,7 @@ class Compaction(Log):
 
 
 class Mapping(Log):
-    """The wrong one syncs only the page in which a record begins."""
+    """The wrong one syncs only the first page of its mapping."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -105,24 +105,17 @@ class Mapping(Log):
         self.view.seek(end)
 
     def save(self, record: bytes) -> None:
-        page = self.view.tell() // mmap.PAGESIZE * mmap.PAGESIZE
         self.view.write(record)
-        self.view.flush(page, mmap.PAGESIZE if IS_WRONG else self.view.tell() - page)
+        self.view.flush(0, mmap.PAGESIZE if IS_WRONG else self.view.tell())
 
 
-def answer(store: Log, request: bytes) -> bytes | None:
-    """The response, once the request is complete."""
-    head, blank, body = request.partition(b"\r\n\r\n")
-    if not blank:
-        return None
-    method, key, *words = head.split()
-    if method == b"PUT":
-        if len(body) < int(words[words.index(b"Content-Length:") + 1]):
-            return None
-        store.pairs[key] = body
-        store.save(encode({key: body}))
-    value = store.pairs.get(key, b"")
-    return b"HTTP/1.0 %d -\r\nContent-Length: %d\r\n\r\n%s" % (200 if value else 404, len(value), value)
+def answer(store: Log, request: bytes) -> bytes:
+    """A request is a line with a key, and for a write also a value."""
+    key, _, value = request[:-1].partition(b" ")
+    if value:
+        store.pairs[key] = value
+        store.save(encode({key: value}))
+    return store.pairs.get(key, b"") + b"\n"
 
 
 def serve(store: Log) -> None:
@@ -136,14 +129,13 @@ def serve(store: Log) -> None:
             request = requests.pop(peer)
             try:
                 more = peer.recv(4096)
-                if response := answer(store, request + more):
-                    peer.sendall(response)
+                if more.endswith(b"\n"):
+                    peer.sendall(answer(store, request + more))
+                    requests[peer] = b""
                 elif more:
                     requests[peer] = request + more
-                    continue
             except (ConnectionError, TimeoutError):
-                pass
-            peer.close()
+                peer.close()
 
 
 STORES = {"log": Log, "errors": Errors, "snapshot": Snapshot, "compaction": Compaction, "mapping": Mapping}
