@@ -65,6 +65,7 @@ os.fsync(os.open('.', os.O_RDONLY))
 os.unlink('b')";
     let expected = [
         "create /data/a",
+        "resize /data/a",
         "write /data/a",
         "resize /data/a",
         "sync /data/a",

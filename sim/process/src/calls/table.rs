@@ -121,12 +121,12 @@ table! { |call|
 
 "Paths" {
     open(path: Path, flags: OpenFlags)
-        [announced Create(path) if flags has O_CREAT] [silent Resize(path) if flags has O_TRUNC]
+        [announced Create(path) if flags has O_CREAT] [announced Resize(path) if flags has O_TRUNC]
         => emulated(call.open(path, flags).await);
     openat(path: PathAt, flags: OpenFlags)
-        [announced Create(path) if flags has O_CREAT] [silent Resize(path) if flags has O_TRUNC]
+        [announced Create(path) if flags has O_CREAT] [announced Resize(path) if flags has O_TRUNC]
         => emulated(call.open(path, flags).await);
-    creat(path: Path, _mode: Mode) [announced Create(path)] [silent Resize(path)]
+    creat(path: Path, _mode: Mode) [announced Create(path)] [announced Resize(path)]
         => emulated(call.open(path, CREATE).await);
     stat(path: Path, status: Ptr<paths::Stat>) => emulated(call.stat(path, status, Flags::NONE).await);
     lstat(path: Path, status: Ptr<paths::Stat>) => emulated(call.stat(path, status, NO_FOLLOW).await);
