@@ -209,18 +209,18 @@ impl Trial {
         let Some(seed) = self.seeds.clone().next().map(Seed) else { return };
         let spec = scenario.spec(seed, None).expect("the sweep has planned this seed");
         let setup = registry::summary(&spec.system);
-        if let Some(setup) = setup.as_ref().filter(|setup| setup.has_properties || setup.command.is_some()) {
-            let verdict = || run_spec(&spec, RunContext::default()).report.verdict;
-            assert!(tally.ok > 0, "no run reached a verdict; seed {seed} is {}", verdict());
-            if !setup.has_clients {
-                return;
-            }
-        }
+        // With properties or a command, the verdict names a better cause than the missing answers.
+        let needs_answers = match setup.filter(|setup| setup.has_properties || setup.command.is_some()) {
+            Some(setup) => setup.has_clients && tally.ok > 0,
+            None => true,
+        };
         assert!(
-            !tally.is_silent(),
+            !(needs_answers && tally.is_silent()),
             "no operation was answered in {} runs: a test in which nothing succeeds shows nothing",
             tally.runs
         );
+        let verdict = || run_spec(&spec, RunContext::default()).report.verdict;
+        assert!(tally.ok > 0, "no run reached a verdict; seed {seed} is {}", verdict());
     }
 
     fn default_scenario(&self, workload: &str) -> String {

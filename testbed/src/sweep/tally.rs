@@ -150,9 +150,11 @@ impl Tally {
         self.findings.values().map(|group| group.seeds).sum()
     }
 
-    /// Whether runs passed although no operation was ever answered. A tally does not know whether any was invoked.
+    /// Whether some runs did not fail, although no operation was ever answered.
+    /// A tally does not know whether any was invoked.
     pub fn is_silent(&self) -> bool {
-        self.ok > 0 && self.counts.get("operation-answered").is_none_or(|count| count.total == 0)
+        self.ok + self.inconclusive > 0
+            && self.counts.get("operation-answered").is_none_or(|count| count.total == 0)
     }
 
     /// The situations that were reached less often than required.

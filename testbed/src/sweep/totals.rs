@@ -341,9 +341,9 @@ impl ScenarioTotals<'_> {
         self.known_findings.iter().map(|known| known.runs).sum()
     }
 
-    /// Whether some run invoked operations and passed, although no run got an answer.
+    /// Whether no run got an answer, and some run was inconclusive or passed with operations.
     pub(super) fn is_unanswered(&self) -> bool {
-        self.busy_passes.inconclusive > 0 && self.tally.is_silent()
+        self.busy_passes.inconclusive + self.tally.inconclusive > 0 && self.tally.is_silent()
     }
 
     /// The scenario's [usual claims](Scenario::usual) that have held in clearly fewer runs.
