@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use seedbed::checker::spec::Whole;
 use seedbed::checker::{Keys, Spec};
+use seedbed::contract::kv::{Op, Ret};
 use seedbed::fs::{self, File};
 use seedbed::io::{AsyncReadExt, AsyncWriteExt};
 use seedbed::net::{TcpListener, TcpStream, UdpSocket};
@@ -134,6 +135,22 @@ fn silent_server_fails_the_test(bed: &mut Testbed) {
 fn simulated_test_fails_if_no_client_request_is_answered() {
     let (passed, text) = run_ignored("programs::silent_server_fails_the_test", None);
     assert!(!passed && text.contains("no operation was answered in 5 runs"), "{text}");
+}
+
+#[seedbed::test(seeds = 0..2)]
+#[ignore = "fails on purpose: another test runs it and checks its output"]
+fn read_only_server_fails_the_test(bed: &mut Testbed) {
+    bed.servers(async |_| ());
+    bed.requests(async |_, op| match op {
+        Op::Get { .. } => Ok(Ret::Value(None)),
+        _ => Err(Failure::no_effect("read-only")),
+    });
+}
+
+#[test]
+fn simulated_test_fails_if_no_write_is_acknowledged() {
+    let (passed, text) = run_ignored("programs::read_only_server_fails_the_test", None);
+    assert!(!passed && text.contains("no write was acknowledged: read-only"), "{text}");
 }
 
 /// The model of a counter. An increment returns the previous value.

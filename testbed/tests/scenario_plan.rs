@@ -298,6 +298,7 @@ fn schema_lists_every_key_and_requires_only_the_scenario_name() {
             "expect",
             "fault",
             "faults",
+            "known",
             "machine",
             "maelstrom",
             "name",
