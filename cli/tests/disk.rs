@@ -39,7 +39,7 @@ fn old_write_is_lost_only_under_posix_rules_and_findings_name_their_model() {
         dir.run(&["replay", "--allow-commands", &dir.only_file(folder)]).exits(1).out
     };
     has(&explanation("--set disk.persistence=posix-ordered", "old"), &["disk model: posix-ordered"]);
-    dir.write("note.toml", &NOTE.replace("60s", "20s"));
+    dir.write("note.toml", NOTE.replace("60s", "20s"));
     has(&explanation("", "young"), &["no fsync of that file followed", "disk model: ext4-ordered"]);
 }
 

@@ -5,8 +5,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
-use run::RunSpec;
-use run::commands::{examine_host, named_files};
+use run::commands::examine_host;
 use run::report::GuestReport;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -52,11 +51,6 @@ impl Fingerprints {
     }
 }
 
-/// The hashes of the files that a run's commands name. Unlike [`Fingerprints`], they are known before the run.
-pub(crate) fn of_named_files(spec: &RunSpec) -> Vec<String> {
-    named_files(spec).iter().flat_map(|path| hash(path)).collect()
-}
-
 fn changed(saved: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
     saved.iter().filter_map(|(path, saved)| match hash(Path::new(path)) {
         Ok(now) => (now != *saved).then(|| format!("{path} has changed")),
@@ -64,7 +58,7 @@ fn changed(saved: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
     })
 }
 
-fn hash(path: &Path) -> io::Result<String> {
+pub(crate) fn hash(path: &Path) -> io::Result<String> {
     let mut hasher = Sha256::new();
     if path.is_dir() {
         let mut names = Vec::from_iter(fs::read_dir(path)?.flatten().map(|entry| entry.file_name()));

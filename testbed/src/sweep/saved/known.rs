@@ -8,9 +8,10 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
 use contract::Seed;
+use run::commands::named_files;
 
 use super::{SweepError, fingerprint};
-use crate::fingerprint::of_named_files;
+use crate::fingerprint::hash;
 use crate::scenario::{Scenario, Source};
 use crate::sweep::{RunRecord, Work};
 
@@ -27,7 +28,8 @@ impl RunRecordCache {
         let file = |scenario: &Scenario| {
             let Source { text, set, row, file: _ } = scenario.source();
             // A command's code is no part of this program, and an edit must not keep its old passes.
-            let commands = scenario.spec(Seed(0), None).ok().map(|spec| of_named_files(&spec));
+            let files = scenario.spec(Seed(0), None).map(|spec| named_files(&spec)).unwrap_or_default();
+            let commands = Vec::from_iter(files.iter().flat_map(|path| hash(path)));
             let key = fingerprint::of(&(&program, commands, text, set, row, work.bug, work.seeds.salt()));
             folder.join(format!("{}.jsonl", &key[..32]))
         };
