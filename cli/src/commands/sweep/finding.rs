@@ -37,8 +37,7 @@ fn lines_with(finding: &SweepFinding<'_>, evidence: &[String]) -> Vec<String> {
         .map(|path| format!("replay:    {}", replay_line(path, finding.scenario.commands().is_some())));
     let lost = || replays.lost.as_ref().map(|lost| format!("not saved: {}", lost.error));
     let evidence = evidence.iter().map(|line| format!("\n  {}", one_line(line)));
-    // A value's padding must go before the line is shortened.
-    let text = plain(&(one_line(&plain(&finding.group.message)) + &String::from_iter(evidence)));
+    let text = plain(&(one_line(&finding.group.message) + &String::from_iter(evidence)));
     let mut lines = Vec::from_iter(text.split('\n').map(str::to_owned));
     lines.extend(replay.or_else(lost));
     lines.push(format!("reproduce: {}", command(finding)));
