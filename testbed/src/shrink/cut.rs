@@ -1,5 +1,6 @@
 //! Cuts: remove the parts that the failure does not need, largest first. Random draws stay unchanged.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use contract::Time;
@@ -17,11 +18,13 @@ impl ShrinkSearch<'_> {
         self.expect_less();
         let concrete = as_struck(&self.best, |fired| Trigger::At(fired.at));
         self.accept(concrete);
+        self.keep_keys();
         self.cut_time();
         let schedule = self.best.spec.schedule.clone();
         self.reduce(schedule, |spec, schedule| spec.schedule = schedule);
         self.cut_time();
         if !self.needs_whole_run() {
+            self.keep_keys();
             let invoked = self.best.invoked.clone();
             self.reduce(invoked, |spec, only| spec.only = Some(only));
             self.cut_time();
@@ -43,6 +46,18 @@ impl ShrinkSearch<'_> {
         // A cost budget is an expectation that is named after its signature.
         let failed = timeline::expectation_of(&self.finding.check).unwrap_or(&self.finding.signature);
         spec.expectations.retain(|expected| expected.name == failed);
+        if spec != self.best.spec {
+            self.accept(spec);
+        }
+    }
+
+    /// Stops the retirement of keys. With it, each dropped write moves the later ones to other keys.
+    fn keep_keys(&mut self) {
+        let mut spec = self.best.spec.clone();
+        // Without any limit, the keys would get other names.
+        for limit in spec.key_accesses.iter_mut().filter_map(|access| access.writes_per_key.as_mut()) {
+            *limit = NonZeroU32::MAX;
+        }
         if spec != self.best.spec {
             self.accept(spec);
         }

@@ -3,6 +3,7 @@
 //! The search accepts only lighter specs, so it terminates and never makes a spec worse. The weights are heuristic. Ten
 //! operations weigh as much as one fault. Global effects such as loss and jitter weigh less than one operation.
 
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use contract::Time;
@@ -18,6 +19,8 @@ const OPERATION: u64 = 10_000;
 const NODE: u64 = 10_000;
 const CLIENT: u64 = 4_000;
 const KEY: u64 = 1_000;
+/// Keys that retire need further writes, which only move the workload on to the right key.
+const RETIREMENT: u64 = 10 * OPERATION;
 const IRREGULAR: u64 = 2_000;
 const CHOICE: u64 = 500;
 const LISTED: u64 = 10;
@@ -38,7 +41,10 @@ pub(super) fn weight(spec: &RunSpec, struck: usize, operations: usize, simulated
 /// A lower bound on the weight that needs no run.
 pub(super) fn least(spec: &RunSpec) -> u64 {
     let expected = spec.expectations.len() as u64 * CHOICE;
-    faults(spec) + world(spec) + clients(spec) + expected + spec.transactions.as_ref().map_or(0, store)
+    let limits = spec.key_accesses.iter().filter_map(|access| access.writes_per_key);
+    let retiring = limits.filter(|limit| *limit < NonZeroU32::MAX).count() as u64 * RETIREMENT;
+    let store = spec.transactions.as_ref().map_or(0, store);
+    faults(spec) + world(spec) + clients(spec) + expected + retiring + store
 }
 
 fn store(store: &TransactionPlan) -> u64 {
