@@ -21,7 +21,7 @@ pub fn headline(verdict: &str) -> String {
 /// Times get milliseconds, or as many digits as it takes to tell all of them apart. So pass lines that belong together
 /// as one text.
 pub fn plain(text: &str) -> String {
-    let lines = Vec::from_iter(text.split('\n').map(rephrased));
+    let lines = Vec::from_iter(text.split('\n').map(|line| without_elided_padding(&rephrased(line))));
     // The odd parts of a line are quoted values.
     let parts = |parity| lines.iter().flat_map(move |line| line.split('"').skip(parity).step_by(2));
     let times: BTreeSet<u128> = parts(0).flat_map(words).filter_map(|(word, _)| nanos(word)).collect();
@@ -52,6 +52,18 @@ fn rephrased(line: &str) -> String {
     named.unwrap_or_else(|| {
         line.replace("page is of a group that never was", "the page belongs to a write that never committed")
     })
+}
+
+/// The checker elides the middle of a long value. This drops the padding on both sides of that gap.
+fn without_elided_padding(line: &str) -> String {
+    let mut pieces = line.split(". … .");
+    let mut text = pieces.next().unwrap_or_default().to_owned();
+    for piece in pieces {
+        text.truncate(text.trim_end_matches('.').len());
+        text.push('…');
+        text += piece.trim_start_matches('.');
+    }
+    text
 }
 
 /// Splits a text into words, each with the character that ends it.
@@ -138,6 +150,14 @@ mod tests {
         {
             assert_eq!(plain(exact), exact);
         }
+    }
+
+    #[test]
+    fn elided_value_loses_its_padding_and_keeps_its_damage() {
+        assert_eq!(
+            plain(r#"put("k1", "c1.2 .... … ....") and "c1.2 ... … ..\x00\x00""#),
+            r#"put("k1", "c1.2 …") and "c1.2 …\x00\x00""#
+        );
     }
 
     #[test]
