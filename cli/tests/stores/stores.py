@@ -100,7 +100,7 @@ class Mapping(Log):
     def __init__(self) -> None:
         super().__init__()
         end = os.path.getsize("data")
-        write("data", "ab", bytes(256 << 10))
+        write("data", "ab", bytes(1 << 20))
         self.view = mmap.mmap(os.open("data", os.O_RDWR), 0)
         self.view.seek(end)
 
