@@ -110,8 +110,8 @@ fn fault_that_does_nothing_is_refused_or_named() {
         let refused = dir.line(&format!("run m.toml --set fault=[{{kind='{kind}',at='1s'}}]")).exits(2);
         has(&refused.err, &[&format!("a command cannot receive `{kind}`")]);
     }
-    let idle = KILL.replace("at=", "before='rename',at=");
-    has(&dir.line(&format!("run m.toml {idle}")).exits(0).out, &["the fault `kill-1` never fired"]);
+    let idle = KILL.replace("at=", "name='swarm-like',before='rename',at=");
+    has(&dir.line(&format!("run m.toml {idle}")).exits(0).out, &["the fault `swarm-like` never fired"]);
 }
 
 #[test]
@@ -129,6 +129,14 @@ fn resumed_sweep_forgets_the_passes_of_an_edited_script() {
     dir.line("sweep m.toml --seeds 0..1 --resume").exits(0);
     dir.write("memory.py", MEMORY.replace("pairs.get", "{}.get"));
     dir.line("sweep m.toml --seeds 0..1 --resume").exits(1);
+}
+
+#[test]
+fn shrinking_stops_the_retirement_of_keys() {
+    let Some(dir) = memory("shrunk-keys") else { return };
+    dir.line(&format!("shrink m.toml {KILL} --set workload.writes-per-key=2 --out small.json")).exits(1);
+    let replay: Value = serde_json::from_str(&dir.read("small.json")).expect("a replay should be JSON");
+    assert_eq!(replay["spec"]["key_accesses"][0]["writes_per_key"], u32::MAX);
 }
 
 #[test]

@@ -14,8 +14,8 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use crate::plan::{
-    Action, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, SWARM_PREFIX, Settings,
-    Target, Targets, Trigger,
+    Action, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Settings, Target, Targets,
+    Trigger, is_of_swarm, swarm_name,
 };
 use crate::planning::branch::FiredScheduleEntry;
 use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
@@ -247,7 +247,7 @@ impl FaultBurstPlanner<'_> {
     /// Shortens some faults in force, and returns when each ends.
     fn heal(&self, past: &mut [FiredScheduleEntry], rng: &mut ChaCha8Rng) -> Vec<Time> {
         let end = |FiredScheduleEntry { at, entry }: &mut FiredScheduleEntry| {
-            let fault = entry.fault_mut().filter(|fault| fault.name.starts_with(SWARM_PREFIX))?;
+            let fault = entry.fault_mut().filter(|fault| is_of_swarm(fault))?;
             let (begun, lasts) = (*at, fault.action.lasts.as_mut()?);
             let least = (self.at.since(begun) + Duration::from_nanos(1)).max(self.swarm.lasts.min());
             // Never shorten a swizzle fault. It blocks and unblocks links at times derived from its duration, so a new
@@ -262,7 +262,7 @@ impl FaultBurstPlanner<'_> {
 }
 
 fn fault(trigger: Trigger, action: Action) -> PlannedFault {
-    PlannedFault { id: 0, name: format!("{SWARM_PREFIX}{}", action.kind), trigger, action }
+    PlannedFault { id: 0, name: swarm_name(action.kind), trigger, action }
 }
 
 /// Retargets a single-node fault at `node`.

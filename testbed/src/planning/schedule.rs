@@ -14,8 +14,8 @@ use rand_chacha::ChaCha8Rng;
 
 use super::{RandomStreams, hash};
 use crate::plan::{
-    Action, AwaitedCall, Cast, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate,
-    SWARM_PREFIX, Scope, Shape, Target, Targets, Trigger,
+    Action, AwaitedCall, Cast, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Scope,
+    Shape, Target, Targets, Trigger, swarm_name,
 };
 use crate::scenario::fault::{FaultSpec, FaultTiming, SwarmSpec};
 use crate::spec::{ScheduleEntry, SystemSpec};
@@ -161,7 +161,7 @@ impl FaultPlanner<'_> {
             _ => self.visibility == Visibility::Full || !kind.is_request(),
         };
         for kind in spec.kinds.iter().filter(strikes) {
-            let name = format!("{SWARM_PREFIX}{kind}");
+            let name = swarm_name(*kind);
             let stream = |field: &str, number| self.choices.stream(&format!("{name}.{field}"), number);
             if !stream("on", 0).random_bool(on) {
                 continue;

@@ -6,6 +6,7 @@ use contract::kv::{Op, Ret};
 use contract::{Bytes, EventKind, NodeId, Outcome, Time};
 use process::Exit;
 
+use crate::harness::vacuity::SILENCE;
 use crate::history::records::Records;
 use crate::report::{Ending, FindingKind, Fired, Subjects, Violation};
 use crate::services::deployment::Deployment;
@@ -34,7 +35,7 @@ impl Evidence {
                 self.blame_gaps(&violation, records, fired).unwrap_or(Ending::Violation(violation))
             }
             Ending::Passed if is_silent_pass => {
-                Ending::Undecided(format!("no operation was answered: {}", self.reason_for_silence(records)))
+                Ending::Undecided(format!("{SILENCE}: {}", self.reason_for_silence(records)))
             }
             other => other,
         }

@@ -5,7 +5,7 @@ mod expectations;
 mod liveness;
 pub(crate) mod recording;
 pub(crate) mod system;
-mod vacuity;
+pub(crate) mod vacuity;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;

@@ -7,7 +7,9 @@ use contract::NodeId;
 use crate::history::records::Records;
 use crate::report::{Fired, RunWarning};
 use crate::spec::RunSpec;
-use crate::spec::plan::{Kind, SWARM_PREFIX, origin};
+use crate::spec::plan::{Kind, is_of_swarm, origin};
+
+pub(crate) const SILENCE: &str = "no operation was answered";
 
 /// Why the run proves nothing. A node with a `damaged` disk may stay down.
 pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Option<String> {
@@ -15,8 +17,7 @@ pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Op
     let unread = written.epochs.len() - written.read_at_end;
     if !records.has_acknowledged_write() {
         if needs_write(spec) && written.invoked > 0 {
-            let what =
-                if records.answered == 0 { "no operation was answered" } else { "no write was acknowledged" };
+            let what = if records.answered == 0 { SILENCE } else { "no write was acknowledged" };
             return Some(with_cause(what, written.last_failure.as_deref()));
         }
     } else if spec.read_back.at_end && unread > 0 {
@@ -39,8 +40,7 @@ fn with_cause(what: &str, cause: Option<&str>) -> String {
 
 pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[Fired]) -> BTreeSet<RunWarning> {
     // A `chance` fires under the names of its points.
-    let listed =
-        spec.faults().filter(|it| !it.name.starts_with(SWARM_PREFIX) && it.action.kind != Kind::Chance);
+    let listed = spec.faults().filter(|it| !is_of_swarm(it) && it.action.kind != Kind::Chance);
     let mut idle = BTreeSet::from_iter(listed.map(|fault| origin(&fault.name)));
     for struck in fired.iter().filter(|fired| fired.action.is_some()) {
         idle.remove(origin(&struck.name));

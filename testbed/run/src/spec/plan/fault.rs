@@ -31,8 +31,15 @@ pub fn origin(name: &str) -> &str {
     name.split_once('#').map_or(name, |(origin, _)| origin)
 }
 
-/// The names of a swarm's faults begin with this.
-pub const SWARM_PREFIX: &str = "swarm-";
+/// The name of a swarm's faults of this kind.
+pub fn swarm_name(kind: Kind) -> String {
+    format!("swarm-{kind}")
+}
+
+/// Whether a swarm has drawn the fault. Only its name can tell, because a released [`PlannedFault`] gains no field.
+pub fn is_of_swarm(fault: &PlannedFault) -> bool {
+    origin(&fault.name) == swarm_name(fault.action.kind)
+}
 
 /// When a fault strikes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]

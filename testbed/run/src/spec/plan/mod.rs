@@ -20,7 +20,9 @@ pub use self::awaited_call::AwaitedCall;
 pub use self::branch::Branch;
 pub use self::clients::{ClientGroups, ClientTarget};
 pub use self::draw::{Draw, Drawable, nano};
-pub use self::fault::{Action, Cause, Measures, PlannedFault, SWARM_PREFIX, Settings, Trigger, origin};
+pub use self::fault::{
+    Action, Cause, Measures, PlannedFault, Settings, Trigger, is_of_swarm, origin, swarm_name,
+};
 pub use self::kind::{KINDS, Kind, KindInfo, Length, Measure, Scope, Setting, Unit, Word};
 pub use self::predicate::{Event, Field, Predicate};
 pub use self::target::{Cast, Roles, Shape, Target, Targets};
