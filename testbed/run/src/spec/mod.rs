@@ -266,6 +266,21 @@ impl RunSpec {
     }
 
     /// About how many operations clients will invoke. The estimate is at most a million, because the budget of events may
+    /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
+    pub fn has_overtime(&self) -> bool {
+        self.read_back.at_end || self.call_model().is_some()
+    }
+
+    /// The time after which clients take no more arrivals. Without overtime, the end of the run stops them instead.
+    pub fn load_end(&self) -> Time {
+        if self.has_overtime() { self.until } else { Time::FAR }
+    }
+
+    /// Whether the run would end with its load, but for the read-back.
+    pub(crate) fn has_overtime_for_read_back(&self) -> bool {
+        self.read_back.at_end && self.call_model().is_none()
+    }
+
     /// end the run early.
     pub fn expected_operations(&self) -> usize {
         let seconds = self.until.since(Time::ZERO).as_secs_f64();

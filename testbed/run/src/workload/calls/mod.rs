@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use checker::models::AnyModel;
-use contract::{ClientId, Time};
+use contract::ClientId;
 use rand_chacha::ChaCha8Rng;
 use serde_json::Value;
 use sim::rng::{Keys, Purpose};
@@ -93,21 +93,6 @@ impl RunSpec {
     pub(crate) fn call_model(&self) -> Option<AnyModel> {
         let Family::Calls { model, .. } = Family::of(&self.workloads.first()?.kind)? else { return None };
         Some(AnyModel::named(model).expect("the table of workloads names only the checker's models"))
-    }
-
-    /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
-    pub fn has_overtime(&self) -> bool {
-        self.read_back.at_end || self.call_model().is_some()
-    }
-
-    /// The time after which clients take no more arrivals. Without overtime, the end of the run stops them instead.
-    pub fn load_end(&self) -> Time {
-        if self.has_overtime() { self.until } else { Time::FAR }
-    }
-
-    /// Whether the run would end with its load, but for the read-back.
-    pub(crate) fn has_overtime_for_read_back(&self) -> bool {
-        self.read_back.at_end && self.call_model().is_none()
     }
 
     /// Whether the clients, the workload and the nodes agree on the use of Maelstrom's protocol. Those of a scenario
