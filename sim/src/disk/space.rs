@@ -98,7 +98,8 @@ impl Disk {
     pub(crate) fn fitting_len(&mut self, file: &Inode, offset: u64, len: usize) -> usize {
         let Some(left) = self.space_left() else { return len };
         // A longer write never needs less space, so bisect.
-        let (mut fitting, mut too_long) = (0, len + 1);
+        let mut fitting = 0;
+        let mut too_long = len + 1;
         while too_long - fitting > 1 {
             let middle = fitting.midpoint(too_long);
             let bytes = offset..offset.saturating_add(middle as u64);

@@ -124,7 +124,9 @@ impl<'a> ShrinkSearch<'a> {
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
         let outcomes: Vec<OnceLock<Option<ShrinkAttempt>>> = specs.iter().map(|_| OnceLock::new()).collect();
-        let (best, known, bug_decides) = (&self.best, self.known, self.bug_decides);
+        let best = &self.best;
+        let known = self.known;
+        let bug_decides = self.bug_decides;
         self.workers.until(specs.len(), &|index| {
             let outcome = attempt(&specs[index], best, known, bug_decides);
             let better = outcome.as_ref().is_some_and(|outcome| outcome.better.is_some());

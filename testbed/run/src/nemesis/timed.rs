@@ -49,7 +49,8 @@ impl Nemesis {
 
     /// Such a fault wakes the nemesis twice: at its time, and when the call springs its trap.
     fn wait_or_fire(&mut self, fault: &PlannedFault, call: AwaitedCall, system: &mut dyn FaultTarget) {
-        let (mut draws, sprung) = (self.draws(fault, 0), self.traps.borrow_mut().take_sprung(fault.id));
+        let mut draws = self.draws(fault, 0);
+        let sprung = self.traps.borrow_mut().take_sprung(fault.id);
         let action = self.resolve(&fault.action, None, &mut draws, system);
         match sprung {
             Some(_) if self.quiet => {}
