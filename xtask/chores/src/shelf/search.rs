@@ -49,7 +49,7 @@ pub(crate) struct Search {
     /// The scenario and its flags.
     arguments: Vec<String>,
     replays: PathBuf,
-    first_seed: u64,
+    pub(crate) next_seed: u64,
     pub(crate) runs: u64,
     pub(crate) passed: u64,
     pub(crate) failed: u64,
@@ -72,7 +72,7 @@ impl Search {
             bin,
             arguments,
             replays,
-            first_seed: fastrand::u32(..).into(),
+            next_seed: fastrand::u32(..).into(),
             runs,
             passed,
             failed,
@@ -84,7 +84,7 @@ impl Search {
 
     /// Sweeps on one core until a run fails, or until all sweeps together have taken about `budget`.
     pub(crate) fn next(&mut self, budget: Duration) -> io::Result<Vec<Failure>> {
-        let seeds = format!("{}..", self.first_seed + self.runs);
+        let seeds = format!("{}..", self.next_seed);
         let time = format!("{}s", budget.saturating_sub(self.cpu).as_secs() + OVERTIME_SECONDS);
         let (document, log) = (NamedTempFile::new()?, NamedTempFile::new()?);
         let mut sweep = Command::new(&self.seedbed);
@@ -116,8 +116,11 @@ impl Search {
             *self.known.entry(name).or_default() += runs;
         }
         self.repeats &= result["not_deterministic"][0].is_null();
-        self.runs += runs + row["not_finished"].as_array().map_or(0, Vec::len) as u64;
-        (self.passed, self.failed) = (self.passed + passed, self.failed + failures.len() as u64);
+        let tried = runs + row["not_finished"].as_array().map_or(0, Vec::len) as u64;
+        self.runs += tried;
+        self.next_seed += tried;
+        self.passed += passed;
+        self.failed += failures.len() as u64;
         Ok(failures)
     }
 }

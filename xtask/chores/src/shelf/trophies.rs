@@ -138,7 +138,13 @@ impl Trial<'_> {
         }
         let under_posix = self.first_match(posix, budget)?;
         // The first search may have been too short for a bug that is rare under any rules.
-        Ok(match self.first_match(ext4, budget.min(EXT4_FACTOR * posix.cpu))? {
+        let mut ext4_budget = budget.min(EXT4_FACTOR * posix.cpu);
+        if let Some(failure) = &under_posix {
+            // A bug that does not depend on the rules mostly shows with the same seed under both.
+            ext4.next_seed = failure.run.spec.seed.0;
+            ext4_budget = ext4_budget.max(ext4.cpu + posix.cpu);
+        }
+        Ok(match self.first_match(ext4, ext4_budget)? {
             Some(failure) => Some((Rules::Ext4, failure)),
             None => under_posix.map(|failure| (Rules::Posix, failure)),
         })
