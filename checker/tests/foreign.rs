@@ -315,6 +315,19 @@ fn json_reader_accepts_arrays_keywords_and_pretty_printing() {
 }
 
 #[test]
+fn log_may_have_another_code_page_only_outside_the_events_of_clients() {
+    let whole = |source: io::Error| FormatError::Io { path: "h".into(), source };
+    let with = |line: &[u8]| {
+        let log = [b"INFO jepsen.util: 0\t:invoke\t:write\t1\n", line].concat();
+        text::decode(log, whole).map(drop).map_err(|error| error.to_string())
+    };
+    assert_eq!(with(b"INFO jepsen.core: \xb2\xe2"), Ok(()));
+    assert_eq!(with(b"INFO jepsen.util: :nemesis\t:info\t:stop\t\"\xb2\""), Ok(()));
+    let refused = with(b"INFO jepsen.util: 0\t:ok\t:write\t\"\xb2\"").expect_err("a value would be misread");
+    assert!(refused.starts_with("line 2: ") && refused.contains("0xb2"), "{refused}");
+}
+
+#[test]
 fn decoder_handles_gzip_utf16_and_byte_order_marks() {
     let whole = |source: io::Error| FormatError::Io { path: "h".into(), source };
     let decoded = |bytes: Vec<u8>| text::decode(bytes, whole).map_err(|error| error.to_string());

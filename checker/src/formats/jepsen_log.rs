@@ -133,6 +133,14 @@ pub(super) fn has_logged_event(text: &str) -> bool {
         && text.lines().filter_map(operation_message).any(|message| is_event(message.text))
 }
 
+/// Whether a line of a log may matter to the verdict. Two different values could look equal once their bytes are replaced.
+pub(super) fn may_hold_client_event(line: &str) -> bool {
+    match operation_message(line) {
+        Some(message) => !message.text.starts_with(":nemesis") && is_event(message.text),
+        None => holds_operation(line),
+    }
+}
+
 /// Whether one of Jepsen's own loggers wrote a line.
 pub(super) fn is_logged(line: &str) -> bool {
     operation_message(line).is_some() || message(line, PHASE_LOGGER).is_some()

@@ -1,7 +1,8 @@
 //! Decodes a file into text.
 //!
 //! Files may be compressed by gzip. Text is UTF-8, or UTF-16 as PowerShell's `>` writes it. A byte-order mark is
-//! stripped. Any other file is refused with the cause, because a misread history gets a wrong verdict.
+//! stripped. Any other file is refused with the cause, because a misread history gets a wrong verdict. Only the lines
+//! of a Jepsen log that hold no event may have another encoding.
 
 use std::fs;
 use std::io::{self, ErrorKind, Read};
@@ -9,7 +10,7 @@ use std::path::Path;
 
 use flate2::bufread::MultiGzDecoder;
 
-use super::{FormatError, line_error};
+use super::{FormatError, jepsen_log, line_error};
 
 /// The magic bytes of unsupported compressed and binary formats.
 const OTHERS: [(&[u8], &str); 6] = [
@@ -71,16 +72,27 @@ pub fn decode(mut bytes: Vec<u8>, whole: impl Fn(io::Error) -> FormatError) -> R
     Ok(text)
 }
 
+/// Replaces the bytes that are not UTF-8, if a log has them only in lines that are skipped. Java writes messages in the
+/// machine's code page before version 18 (JEP 400).
+fn from_other_encoding(bytes: &[u8]) -> Result<String, FormatError> {
+    let text = String::from_utf8_lossy(bytes);
+    let is_log = jepsen_log::has_logged_event(&text);
+    for ((number, line), readable) in (1..).zip(bytes.split(|byte| *byte == b'\n')).zip(text.split('\n')) {
+        if let Err(error) = str::from_utf8(line)
+            && (!is_log || jepsen_log::may_hold_client_event(readable))
+        {
+            let byte = line[error.valid_up_to()];
+            return Err(line_error(
+                number,
+                format!("text in UTF-8, found the byte {byte:#04x}: save the file as UTF-8"),
+            ));
+        }
+    }
+    Ok(text.into_owned())
+}
+
 fn from_utf8(bytes: Vec<u8>) -> Result<String, FormatError> {
-    let mut text = String::from_utf8(bytes).map_err(|error| {
-        let valid = error.utf8_error().valid_up_to();
-        let bytes = error.as_bytes();
-        let line = 1 + bytes[..valid].iter().filter(|byte| **byte == b'\n').count();
-        line_error(
-            line,
-            format!("text in UTF-8, found the byte {:#04x}: save the file as UTF-8", bytes[valid]),
-        )
-    })?;
+    let mut text = String::from_utf8(bytes).or_else(|error| from_other_encoding(error.as_bytes()))?;
     if text.starts_with('\u{feff}') {
         text.remove(0);
     }
