@@ -10,6 +10,11 @@ use crate::replica::{Control, Effect, Entry, Replica, View};
 pub trait Observer<R: Replica>: 'static {
     /// A replica started from its recovered state.
     fn started(&self, node: NodeId, view: &View, recovered: &[R::Record], applied: Mark);
+    /// Whether files are damaged only by faults that the observer knows, as in a simulation. A store that lacks entries
+    /// which the journal has dropped is then a bug, and its replica panics. Otherwise its server reports the damage.
+    fn knows_all_damage(&self) -> bool {
+        true
+    }
     /// A replica handled one event.
     fn stepped(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]);
     /// Follows [`Observer::stepped`] with the replica itself, unless a scheduler has placed it.

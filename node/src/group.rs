@@ -4,8 +4,9 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use contract::{
-    Address, Channel, Command, Control, Effect, Engine, Env, Mark, Membership, NodeId, Packet, Profile,
-    Recovered, Rejection, Replica, Request, RequestId, Response, Service, TimerId, Token, View,
+    Address, Channel, Command, Control, Effect, Engine, EngineError, Env, JournalRecord, Mark, Membership,
+    NodeId, Packet, Profile, Recovered, Rejection, Replica, Request, RequestId, Response, Service, TimerId,
+    Token, View,
 };
 use futures::FutureExt as _;
 use host::{Action, Answer, Driver, Host, Write};
@@ -328,8 +329,12 @@ where
             segments.note(record.segment, &decoded);
             records.push(decoded);
         }
-        let store = E::open(fs, &snapshot::directory(&prefix, generation), engine).await?;
+        let directory = snapshot::directory(&prefix, generation);
+        let store = E::open(fs, &directory, engine).await?;
         let applied = snapshot::applied_mark(&store).await?;
+        if !observer.knows_all_damage() {
+            check_store_reaches_log(&records, applied, (&store, &directory))?;
+        }
         self.inner.placed.replace(self.read_placed_state(&store).await?);
         if self.inner.tasks.is_closed() {
             return Ok(());
@@ -477,6 +482,24 @@ where
         let engine = core.as_ref().map_or_else(Default::default, |core| core.store.stats());
         HostStats { engine, snapshots_installed, ..HostStats::default() }
     }
+}
+
+/// Checks that a store holds all entries that the journal has dropped. If not, a tail that it cut off was no torn write.
+fn check_store_reaches_log(
+    records: &[impl JournalRecord],
+    applied: Mark,
+    (store, directory): (&impl Engine, &str),
+) -> Result<(), EngineError> {
+    if records.iter().filter_map(JournalRecord::log_start).all(|start| start.index <= applied.index) {
+        return Ok(());
+    }
+    let cut = store.torn_tails().first();
+    let (file, offset) = cut.map_or((directory.into(), 0), |tail| (Rc::clone(&tail.file), tail.offset));
+    Err(EngineError::Corrupt {
+        file,
+        offset,
+        what: "flushed writes are lost, and the journal no longer has them",
+    })
 }
 
 impl<R: Replica, S: Service, E> RunningGroupState<R, S, E> {

@@ -47,6 +47,11 @@ pub(crate) fn run(args: &SqlArgs, term: &Terminal) -> Result<Exit, Problem> {
     };
     match &args.data {
         Some(folder) => LocalDatabase::run(folder, args.engine.as_deref(), async |local| {
+            for tail in local.torn_tails() {
+                let help =
+                    "a crash leaves such a tail; if there was none, the file is damaged and rows may be lost";
+                warn(&format!("{}: cut off the tail of {tail}", folder.display()), help);
+            }
             shell(Backend::folder(local)).await
         })?,
         None => rig::block_on(shell(Backend::server(&args.addr)?)),

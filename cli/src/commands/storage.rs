@@ -8,7 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
-use server::ServerError;
+use server::{LocalDatabase, ServerError};
 use testbed::storage::inspect::{self, Dump};
 use testbed::storage::verify::{self, Kind, Sound};
 
@@ -83,7 +83,11 @@ pub(crate) fn verify(args: &VerifyArgs, term: &Terminal) -> Result<Exit, Problem
         // Only the server's folder above a store knows which files the store must have.
         let above = fs::canonicalize(folder).ok().and_then(|folder| Some(folder.parent()?.to_owned()));
         match above.as_deref().map(server::verify_folder) {
-            Some(Err(error @ ServerError::Incomplete { .. })) => {
+            Some(Err(
+                error @ (ServerError::Incomplete { .. }
+                | ServerError::BrokenSeal { .. }
+                | ServerError::LostRecords { .. }),
+            )) => {
                 stores.extend(above.map(|above| (above, Subject::DamagedFolder(error))));
             }
             _ => find_stores(folder, &mut stores)?,
@@ -100,7 +104,8 @@ pub(crate) fn verify(args: &VerifyArgs, term: &Terminal) -> Result<Exit, Problem
             Subject::DamagedFolder(error) => {
                 let (text, place) = (error.to_string(), format!("{}: ", path.display()));
                 let details = vec![text.strip_prefix(&place).unwrap_or(&text).to_owned()];
-                ("server's folder", StoreReport { condition: StoreCondition::Damaged, details })
+                let kind = if LocalDatabase::is_in(&path) { "database" } else { "server's folder" };
+                (kind, StoreReport { condition: StoreCondition::Damaged, details })
             }
         };
         let verdict = term.paint(Terminal::people(args.json), condition.style(), condition.name());

@@ -21,7 +21,7 @@ fn for_each_protocol(test: fn(protocol: &str, more: &str)) {
 }
 
 /// The files and folders below `root`, each folder before its content.
-fn tree(root: &Path) -> Vec<PathBuf> {
+pub(super) fn tree(root: &Path) -> Vec<PathBuf> {
     let entries = walkdir::WalkDir::new(root).min_depth(1).sort_by_file_name().into_iter().flatten();
     entries.filter_map(|entry| Some(entry.path().strip_prefix(root).ok()?.to_owned())).collect()
 }
@@ -33,7 +33,7 @@ fn remove(path: &Path) {
 
 impl TestCluster {
     /// Replaces the folder `to` by a copy of `from`.
-    fn copy(&self, from: &str, to: &str) {
+    pub(super) fn copy(&self, from: &str, to: &str) {
         let (from, to) = (self.place.0.join(from), self.place.0.join(to));
         remove(&to);
         fs::create_dir(&to).expect("the test folder should be writable");
@@ -45,7 +45,7 @@ impl TestCluster {
     }
 
     /// Starts a node on a folder. It stops right after its recovery, because its standard input is closed.
-    fn start_and_stop(&self, node: NodeId, folder: &str) -> CommandOutput {
+    pub(super) fn start_and_stop(&self, node: NodeId, folder: &str) -> CommandOutput {
         let peers = Vec::from_iter(self.cluster.nodes().map(|node| self.cluster.address(node).to_string()));
         let (address, peers) = (self.cluster.address(node), peers.join(","));
         self.place
@@ -56,11 +56,11 @@ impl TestCluster {
         self.cluster.start(node, &launch("")).expect("the server should start");
     }
 
-    fn stop(&mut self, node: NodeId) {
+    pub(super) fn stop(&mut self, node: NodeId) {
         assert!(rig::block_on(self.cluster.stop(&[node])), "{node} should stop cleanly");
     }
 
-    fn kill_all(&mut self) {
+    pub(super) fn kill_all(&mut self) {
         self.cluster.kill(&Vec::from_iter(self.cluster.nodes()));
     }
 
@@ -184,7 +184,10 @@ fn is_refused_without(servers: &TestCluster, node: NodeId, path: &Path) -> bool 
         // A log of the engine that was never flushed holds only what the journal has too.
         let is_unflushed = [".wal", ".segment", ".new"].iter().any(|suffix| name.ends_with(suffix));
         let is_lock = name == "LOCK" || name.contains("0000000000.");
-        assert!(is_unflushed || is_lock || name == "PEERS", "{node} started without {name}");
+        assert!(
+            is_unflushed || is_lock || ["PEERS", "SEAL"].contains(&&*name),
+            "{node} started without {name}"
+        );
         return false;
     }
     let said = started.exits(2).err;
@@ -196,14 +199,17 @@ fn is_refused_without(servers: &TestCluster, node: NodeId, path: &Path) -> bool 
 }
 
 #[test]
-fn damaged_last_record_is_corruption_after_a_clean_stop_and_logged_after_a_kill() {
+fn damaged_last_record_is_corruption_after_a_clean_stop_and_logged_after_a_power_loss() {
     for is_clean in [true, false] {
         let mut servers = TestCluster::start(&format!("last-record-{is_clean}"), 1, "");
+        let old_stamps = fs::read(servers.place.0.join("n1/PEERS")).expect("the stamps should be readable");
         assert_eq!(servers.client(N1).call("SET a b"), "+OK");
         if is_clean {
-            servers.stop(N1)
+            servers.stop(N1);
         } else {
-            servers.kill_all()
+            servers.kill_all();
+            // A power loss may take the latest stamps.
+            servers.place.write("n1/PEERS", old_stamps);
         }
         let segment = "n1/journal/0000000001.journal";
         let mut bytes = fs::read(servers.place.0.join(segment)).expect("the segment should be readable");

@@ -3,6 +3,7 @@
 mod bad_input;
 mod cluster;
 mod courses;
+mod damage;
 mod folders;
 mod members;
 mod sessions;

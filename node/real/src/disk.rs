@@ -10,6 +10,7 @@ use std::path::Path;
 use std::rc::Rc;
 
 use contract::{DirLock, File, Fs, FsError, OpenMode};
+use futures::FutureExt;
 use futures::lock::Mutex;
 use node::ListedFs;
 use storage::{StdFile, StdFs};
@@ -21,6 +22,16 @@ pub(crate) fn folder(root: &Path) -> StdFs {
     StdFs::new(root).slow_calls(|call| {
         Box::pin(async { tokio::task::spawn_blocking(call).await.map_err(io::Error::other)? })
     })
+}
+
+/// Runs a future whose file operations all block.
+pub(crate) fn poll_to_end<T>(future: impl Future<Output = T>) -> T {
+    let mut future = Box::pin(future);
+    loop {
+        if let Some(done) = future.as_mut().now_or_never() {
+            return done;
+        }
+    }
 }
 
 /// Creates a folder and those above it, so that their names outlive a power loss.
@@ -213,8 +224,6 @@ impl File for DiskFile {
 
 #[cfg(test)]
 mod tests {
-    use futures::FutureExt;
-
     use super::*;
 
     fn now<T>(future: impl Future<Output = T>) -> T {

@@ -62,6 +62,26 @@ pub enum ServerError {
         /// The lost part.
         damage: FolderDamage,
     },
+    /// A file is not as it was when the folder was closed cleanly.
+    #[error("{}: {path} {change} after the folder was closed", folder.display())]
+    BrokenSeal {
+        /// The folder.
+        folder: PathBuf,
+        /// The file.
+        path: String,
+        /// What happened to it.
+        change: &'static str,
+    },
+    /// A segment of the journal ends too early.
+    #[error("{}: {path} has lost its last records: {evidence}", folder.display())]
+    LostRecords {
+        /// The folder.
+        folder: PathBuf,
+        /// The segment.
+        path: String,
+        /// How the folder shows that.
+        evidence: &'static str,
+    },
     /// A peer has seen a later state of this node than the folder holds.
     #[error("{}: {why}", folder.display())]
     Refused {
@@ -114,12 +134,17 @@ impl ServerError {
             Self::Unknown { .. } => "`seedbed serve --help` lists the names; a newer build may know more",
             Self::Mismatch { .. } => "give the folder's own setting, or a new folder",
             Self::Foreign { help, .. } => help,
-            Self::Incomplete { .. } => "put it back, or replace this node; see Backups in docs/cluster.md",
+            Self::BrokenSeal { .. } => {
+                "put the file back, or replace a node; deleting SEAL opens the folder, but may lose writes"
+            }
+            Self::Incomplete { .. } | Self::LostRecords { .. } => {
+                "put it back, or replace this node; see Backups in docs/cluster.md"
+            }
             Self::Refused { .. } => REFUSED_HELP,
             Self::Removed(_) => REMOVED_HELP,
             Self::Unshardable(_) => "use raft, multi-paxos or zab",
             Self::Storage { cause, .. } if cause.is_corruption() => {
-                "`seedbed storage verify` shows what is damaged"
+                "put the damaged file back, or replace a node (Backups in docs/cluster.md); `seedbed storage verify` checks all files"
             }
             Self::Storage { .. } => "the folder must be writable, have free space, and be open nowhere else",
             Self::Join { .. } => "--join names a running server, and a majority of its cluster must be up",

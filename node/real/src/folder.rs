@@ -9,27 +9,27 @@ use node::inventory::{self, FolderDamage, LIST, POINTER, is_subfolder};
 
 use crate::error::ServerError;
 use crate::identity::{self, NodeIdentity};
-use crate::peer_stamps;
+use crate::{peer_stamps, seal};
 
 /// The file with the reason for which a peer refused this folder.
 pub(crate) const REFUSED: &str = "REFUSED";
 
-fn unreadable(root: &Path, path: &str, error: &io::Error) -> ServerError {
+pub(crate) fn io_failure(root: &Path, path: &str, action: &'static str, error: &io::Error) -> ServerError {
     let (path, cause) = (path.into(), error.to_string().into());
-    ServerError::storage(root)(FsError::Io { path, action: "read", cause })
+    ServerError::storage(root)(FsError::Io { path, action, cause })
 }
 
 /// The content of a file, if it exists. Unlike [`storage::StdFs`], this needs no permission to write.
 pub(crate) fn read(root: &Path, name: &str) -> Result<Option<Vec<u8>>, ServerError> {
     match fs::read(root.join(name)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        read => read.map(Some).map_err(|error| unreadable(root, name, &error)),
+        read => read.map(Some).map_err(|error| io_failure(root, name, "read", &error)),
     }
 }
 
 /// The names in a subfolder, or in the folder itself if `dir` is empty. A missing folder has none.
 pub(crate) fn names(root: &Path, dir: &str) -> Result<Vec<String>, ServerError> {
-    let (failed, mut names) = (|error| unreadable(root, dir, &error), Vec::new());
+    let (failed, mut names) = (|error| io_failure(root, dir, "read", &error), Vec::new());
     let entries = match fs::read_dir(root.join(dir)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(names),
         entries => entries.map_err(failed)?,
@@ -62,32 +62,37 @@ pub(crate) fn check(root: &Path, needs_list: bool, bugs: Bugs) -> Result<BTreeSe
     checked.map_err(|damage| ServerError::Incomplete { folder: root.to_owned(), damage })
 }
 
-/// Checks that a server's folder has all its files, and changes nothing. Any other folder passes.
+/// Checks that a server's folder has all its files, and that a sealed folder has not changed. It changes nothing. Any
+/// other folder passes.
 /// [`verify_store`](crate::verify_store) checks the content of the journal and of the store.
 ///
 /// # Errors
-/// If a file is lost or cannot be read, or if a peer has refused the folder.
+/// If a file is lost, changed or cannot be read, or if a peer has refused the folder.
 pub fn verify_folder(root: &Path) -> Result<(), ServerError> {
     let Ok(names) = names(root, "") else { return Ok(()) };
     let has = |wanted: &str| names.iter().any(|name| name == wanted);
-    // One name could be chance, so a server's folder is known by two.
-    if !(has(identity::NAME) || has(LIST))
-        || !names.iter().any(|name| name == identity::LOCK || is_subfolder(name))
-    {
+    // One name could be chance, so a folder of ours is known by two.
+    if !has(identity::LOCK) && !names.iter().any(|name| is_subfolder(name)) {
         return Ok(());
     }
-    let incomplete = |damage| ServerError::Incomplete { folder: root.to_owned(), damage };
     let verify = || {
-        let Some(identity) = NodeIdentity::read(root)? else {
-            return check(root, false, Bugs::NONE).map(drop);
-        };
-        check(root, identity.is_current(), Bugs::NONE)?;
-        if identity.is_current() {
-            let stamps = read(root, peer_stamps::NAME)?;
-            peer_stamps::decode(stamps.as_deref(), identity.nodes).map_err(incomplete)?;
+        if has(identity::NAME) || has(LIST) {
+            verify_files(root)?;
         }
-        Ok(())
+        seal::check(root)
     };
-    // A running server may remove a file between the reads of the list and of the names. A real loss stays.
-    verify().or_else(|_| verify()).or_else(|_: ServerError| verify())
+    // A process may change a file between the reads of its list and of the file. A real loss stays.
+    verify().or_else(|_| verify()).or_else(|_| verify())
+}
+
+fn verify_files(root: &Path) -> Result<(), ServerError> {
+    let incomplete = |damage| ServerError::Incomplete { folder: root.to_owned(), damage };
+    let Some(identity) = NodeIdentity::read(root)? else {
+        return check(root, false, Bugs::NONE).map(drop);
+    };
+    check(root, identity.is_current(), Bugs::NONE)?;
+    if identity.is_current() {
+        peer_stamps::read(root, identity.nodes)?.map_err(incomplete)?;
+    }
+    Ok(())
 }

@@ -17,10 +17,12 @@ use storage::{Journal, StdFs};
 use crate::config::Config;
 use crate::disk::Disk;
 use crate::error::ServerError;
-use crate::folder;
+use crate::journal_loss::JournalEnd;
 use crate::members::{self, Directory, MemberState, Welcome};
 use crate::observer::log_cut;
 use crate::peer_stamps::{self, PeerStamps};
+use crate::replica::ReplicaSettings;
+use crate::{folder, seal};
 
 pub(crate) const NAME: &str = "NODE";
 /// The lock file that [`node::Server`] holds too.
@@ -104,14 +106,14 @@ impl NodeIdentity {
         self.format == FORMAT && self.starts > 0
     }
 
-    /// Reads or creates the file, checks the folder, and records this start durably. If `accept` or a check fails,
+    /// Reads or creates the file, checks the folder, and records this start durably. If a setting or a check fails,
     /// nothing is written.
-    pub(crate) async fn start<T>(
+    pub(crate) async fn start(
         fs: &StdFs,
         config: &Config,
         me: NodeId,
-        accept: impl Fn(&Self) -> Result<T, ServerError>,
-    ) -> Result<(StartedFolder, T), ServerError> {
+    ) -> Result<(StartedFolder, ReplicaSettings), ServerError> {
+        let accept = |identity: &Self| ReplicaSettings::new(config, identity);
         let root = &config.data;
         let failed = || ServerError::storage::<FsError>(root);
         let mut new = Self::new(config, me);
@@ -137,7 +139,11 @@ impl NodeIdentity {
         let disk = Disk::plain(fs.clone());
         let surveyed = Journal::survey(&disk, JOURNAL_DIR, config.bugs).await;
         let (position, torn) = surveyed.map_err(ServerError::storage(root))?;
-        torn.iter().for_each(log_cut);
+        seal::check(root)?;
+        let end = JournalEnd { position, torn };
+        identity.check_journal(root, &end, accepted.segment_bytes())?;
+        end.torn.iter().for_each(log_cut);
+        seal::remove(root)?;
         // The new format promises both files, so they must exist before it does.
         let listed_fs = ListedFs::checked(fs.clone(), listed).await.map_err(failed())?;
         let peer_stamps = PeerStamps::open(fs, root, identity.nodes, identity.is_current()).await?;
@@ -145,6 +151,14 @@ impl NodeIdentity {
         identity.lineage.begin(Stamp::new(identity.starts, fastrand::u32(..), position));
         identity.write(fs).await.map_err(failed())?;
         Ok((StartedFolder { identity, listed_fs, peer_stamps }, accepted))
+    }
+
+    fn check_journal(&self, root: &Path, end: &JournalEnd, segment_bytes: u64) -> Result<(), ServerError> {
+        let Some(latest_start) = self.lineage.current() else { return Ok(()) };
+        let own =
+            peer_stamps::read(root, self.nodes)?.ok().and_then(|stamps| *stamps.get(self.node.slot())?);
+        end.check_reaches(root, latest_start.position.max(own.map_or(0, |stamp| stamp.position)))?;
+        end.check_size(root, segment_bytes, latest_start.position)
     }
 
     /// `None` for a folder in which no server has started yet.

@@ -13,7 +13,7 @@
 //! retries in its own session until the leader answers. In a sharded store, it runs the list as a transaction instead.
 //! Recovery cannot see that a folder is an old copy, so peers check each other's [`node::lineage`] when they greet.
 //!
-//! Reading order: `config`, `identity`, `folder`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
+//! Reading order: `config`, `identity`, `folder`, `seal`, `journal_loss`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
 //! `peer_stamps`, `links`, `peers` and `inbox`; then `clients`, `redis`, `members`, `sharded` and `postgres`.
 //! [`Store`] uses an engine without a server, and [`LocalDatabase`] runs transactions on one.
 
@@ -28,6 +28,7 @@ mod fuzz;
 mod handshake;
 mod identity;
 mod inbox;
+mod journal_loss;
 mod links;
 mod local_database;
 mod local_node;
@@ -42,6 +43,7 @@ mod peers;
 mod postgres;
 mod redis;
 mod replica;
+mod seal;
 mod serve;
 mod service;
 mod sessions;

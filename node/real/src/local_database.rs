@@ -1,18 +1,19 @@
 //! Transactions on an engine in a folder, without a server.
 
 use std::ops::RangeInclusive;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::rc::Rc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use contract::Time;
-use storage::BoxedEngine;
+use contract::{Engine, Fs, Time, TornTail};
+use storage::{BoxedEngine, StdFs};
 use tokio::task::LocalSet;
 use transaction::{Database, Environment, LocalBoxFuture, LocalLink, Options};
 
-use crate::disk::Disk;
+use crate::disk::{Disk, create_folder, poll_to_end};
 use crate::error::ServerError;
 use crate::store::Store;
+use crate::{identity, seal};
 
 /// The engine has a folder of its own, so that nobody takes its versioned keys for those of a plain [`Store`].
 const ENGINE_FOLDER: &str = "transactions";
@@ -21,8 +22,8 @@ const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// A transactional store that is open, and locked against other processes.
 pub struct LocalDatabase {
-    folder: PathBuf,
     link: LocalLink<BoxedEngine<Disk>>,
+    torn_tails: Vec<TornTail>,
 }
 
 /// Its clock counts from 1970.
@@ -58,20 +59,42 @@ impl LocalDatabase {
         work: impl AsyncFnOnce(&Self) -> T,
     ) -> Result<T, ServerError> {
         let inner = folder.join(ENGINE_FOLDER);
-        if !inner.is_dir() && folder.read_dir().is_ok_and(|mut files| files.next().is_some()) {
+        if !Self::is_in(folder) && folder.read_dir().is_ok_and(|mut files| files.next().is_some()) {
             let (why, help) =
                 ("it holds files, but no database".to_owned(), "give a new folder, or that of a database");
             return Err(ServerError::Foreign { folder: folder.to_owned(), why, help });
         }
-        let link = LocalLink::new(Rc::new(WallClock), Store::create(&inner, engine)?.engine);
-        let local = Self { folder: folder.to_owned(), link };
+        // The subfolder comes first, so that an interrupted creation leaves no folder that looks foreign.
+        poll_to_end(create_folder(&inner)).map_err(ServerError::storage(folder))?;
+        let _lock =
+            poll_to_end(StdFs::new(folder).lock("", identity::LOCK)).map_err(ServerError::storage(folder))?;
+        seal::check(folder)?;
+        // A wrong engine's name must not cost the seal.
+        Store::engine_of(&inner, engine)?;
+        seal::remove(folder)?;
+        let engine = Store::create(&inner, engine)?.engine;
+        let torn_tails = engine.torn_tails().to_vec();
+        let local = Self { link: LocalLink::new(Rc::new(WallClock), engine), torn_tails };
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build();
         let (runtime, tasks) =
             (runtime.expect("a runtime without threads and sockets needs no resource"), LocalSet::new());
         let result = tasks.block_on(&runtime, work(&local));
         // Commits end in the background. The next process would have to resolve their locks.
         runtime.block_on(tasks);
-        local.link.failure().map_or(Ok(result), |error| Err(ServerError::storage(&local.folder)(error)))
+        if let Some(error) = local.link.failure() {
+            return Err(ServerError::storage(folder)(error));
+        }
+        seal::write(folder, |name| name == ENGINE_FOLDER).map(|()| result)
+    }
+
+    /// Whether a folder holds such a store.
+    pub fn is_in(folder: &Path) -> bool {
+        folder.join(ENGINE_FOLDER).is_dir()
+    }
+
+    /// The ends of logs that recovery has cut off. Only a crash should leave one.
+    pub fn torn_tails(&self) -> &[TornTail] {
+        &self.torn_tails
     }
 
     /// A client of the store.

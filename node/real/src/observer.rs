@@ -1,13 +1,13 @@
 //! Observes the replicas: logs changes of leader, and notices when memory must be freed.
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{
-    Address, Control, Effect, Entry, GroupId, Index, Mark, NodeId, Observer, Rejection, Role, TornTail, View,
-    WireSize,
+    Address, Control, Effect, Entry, GroupId, Index, Mark, NodeId, Observer, Rejection, Role, Token,
+    TornTail, View, WireSize,
 };
 use protocols::any::{AnyRecord, AnyReplica};
 use tokio::sync::Notify;
@@ -32,6 +32,8 @@ pub(crate) struct ServerObserver {
     sizes: RefCell<(VecDeque<usize>, usize)>,
     pub(crate) overgrown: Notify,
     pub(crate) stopped: Notify,
+    /// Runs after each flush of the journal, before a replica can acknowledge it.
+    pub(crate) on_durable: OnceCell<Box<dyn Fn()>>,
 }
 
 #[derive(Default)]
@@ -101,6 +103,16 @@ impl Observer<AnyReplica> for ReplicaObserver {
         }
         if let (None, Some(law)) = (before.broken, after.broken) {
             tracing::error!("{}a peer's message broke a law: {law}", self.label);
+        }
+    }
+
+    fn knows_all_damage(&self) -> bool {
+        false
+    }
+
+    fn durable(&self, _: NodeId, _: Token) {
+        if let Some(on_durable) = self.server.on_durable.get() {
+            on_durable();
         }
     }
 

@@ -1,4 +1,4 @@
-//! The file `PEERS`: the latest [`Stamp`] of each peer. `docs/wire.md` has its format.
+//! The file `PEERS`: the latest [`Stamp`] of each node, this one too. `docs/wire.md` has its format.
 //!
 //! A stamp reaches the kernel before the messages after it are handled, so it survives a kill. A flush for each would
 //! double the cost of a write. So a power loss may take the stamps of the last [`FLUSH_INTERVAL`].
@@ -36,7 +36,12 @@ fn encode(stamp: Option<Stamp>) -> Vec<u8> {
     slot
 }
 
-pub(crate) fn decode(file: Option<&[u8]>, nodes: u16) -> Result<Vec<Option<Stamp>>, FolderDamage> {
+/// The stamp of each node, or the damage of the file.
+pub(crate) fn read(root: &Path, nodes: u16) -> Result<Result<Vec<Option<Stamp>>, FolderDamage>, ServerError> {
+    Ok(decode(folder::read(root, NAME)?.as_deref(), nodes))
+}
+
+fn decode(file: Option<&[u8]>, nodes: u16) -> Result<Vec<Option<Stamp>>, FolderDamage> {
     let file = file.ok_or_else(|| FolderDamage::Missing(NAME.to_owned()))?;
     let slot = |index: usize| {
         let slot = file.get(index * SLOT_BYTES..)?.get(..SLOT_BYTES)?;
@@ -59,7 +64,7 @@ impl PeerStamps {
         nodes: u16,
         is_expected: bool,
     ) -> Result<Self, ServerError> {
-        let stamps = decode(folder::read(root, NAME)?.as_deref(), nodes).unwrap_or_else(|damage| {
+        let stamps = read(root, nodes)?.unwrap_or_else(|damage| {
             if is_expected {
                 tracing::warn!("{damage}: this node cannot tell whether a peer went back in time before now");
             }

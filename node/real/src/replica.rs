@@ -122,6 +122,11 @@ impl ReplicaSettings {
         Ok(Self { protocol, options, engine, host, founders: identity.nodes, bugs: config.bugs })
     }
 
+    /// The size at which the journal allocates its segments.
+    pub(crate) fn segment_bytes(&self) -> u64 {
+        self.host.journal.segment_bytes
+    }
+
     /// The kind of link that the protocol assumes.
     pub(crate) fn channel(&self) -> Channel {
         AnyReplica::profile(&self.options).channel

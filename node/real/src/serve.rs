@@ -8,6 +8,8 @@ use std::time::Duration;
 
 use contract::{Control, NodeId, Role, View};
 use futures::lock::Mutex;
+use node::inventory::is_subfolder;
+use node::lineage::Stamp;
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, LocalOptions};
 use tokio::time::{sleep, timeout};
@@ -22,7 +24,7 @@ use crate::local_node::LocalNode;
 use crate::members::{self, Directory};
 use crate::metrics;
 use crate::observer::{ServerObserver, log_cut};
-use crate::replica::ReplicaSettings;
+use crate::seal;
 use crate::sharded::{ShardedStore, upkeep};
 
 /// How long a stop waits for the commands in flight.
@@ -39,15 +41,23 @@ const RESERVED_FILES: usize = 512 + SPARE_CONNECTIONS;
 pub fn serve(config: &Config, stop: &AtomicBool) -> Result<(), ServerError> {
     let me = config.check()?;
     let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
-    runtime.map_err(ServerError::Runtime)?.block_on(run(config, me, stop))
+    let runtime = runtime.map_err(ServerError::Runtime)?;
+    let lock_holder = runtime.block_on(run(config, me, stop))?;
+    // This ends the engines' maintenance, and waits for the calls on other threads.
+    drop(runtime);
+    let sealed = seal::write(&config.data, is_subfolder);
+    drop(lock_holder);
+    sealed
 }
 
-async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), ServerError> {
+/// Returns the stopped node, which still holds the lock of its folder.
+async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<Rc<LocalNode>, ServerError> {
     let listener = listen(config.listen)?;
     let scrapes = config.metrics.map(listen).transpose()?;
     let fs = disk::folder(&config.data);
     let (StartedFolder { identity, listed_fs, peer_stamps }, settings) =
-        NodeIdentity::start(&fs, config, me, |identity| ReplicaSettings::new(config, identity)).await?;
+        NodeIdentity::start(&fs, config, me).await?;
+    let start = identity.lineage.current().expect("the folder has recorded this start");
     let NodeIdentity { node: me, protocol, engine, .. } = &identity;
     let directory = identity.directory.clone().unwrap_or_else(|| Directory::of_founders(config.nodes()));
     let nodes = directory.present().count();
@@ -82,6 +92,7 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
         is_halted: Cell::new(false),
         is_insecure: config.insecure,
     });
+    record_flushes(&node, start);
     let serving = async {
         until(|| node.replica.has_recovered()).await;
         node.replica
@@ -104,8 +115,23 @@ async fn run(config: &Config, me: NodeId, stop: &AtomicBool) -> Result<(), Serve
             let cause = node.replica.failure().expect("a stopped server must have recorded its failure");
             Err(ServerError::Storage { folder: config.data.clone(), cause })
         }
-        stopped = serving => stopped,
+        stopped = serving => stopped.map(|()| Rc::clone(&node)),
     }
+}
+
+/// Keeps the node's own stamp current, so that its next start notices a journal that lost its end.
+fn record_flushes(node: &Rc<LocalNode>, start: Stamp) {
+    let weak = Rc::downgrade(node);
+    let record = move || {
+        let Some(node) = weak.upgrade() else { return };
+        let stamp = Stamp::new(start.start, start.id, node.replica.journal_position().max(start.position));
+        if node.peer_stamps.get(node.env.me) != Some(stamp)
+            && let Err(error) = node.peer_stamps.set(node.env.me, stamp)
+        {
+            tracing::warn!("{error}");
+        }
+    };
+    node.observer.on_durable.get_or_init(|| Box::new(record));
 }
 
 fn listen(address: SocketAddr) -> Result<TcpListener, ServerError> {

@@ -4,13 +4,12 @@ use std::error::Error;
 use std::path::{Path, PathBuf};
 
 use contract::{Batch, Durability, Engine, EngineError, Fs, FsError, Pair, Range, ReadStore};
-use futures::FutureExt;
 use storage::any::{NAMES, Tuning};
 use storage::verify::{Kind, Sound, verify_on};
 use storage::{BoxedEngine, StdFs};
 
 use crate::config::engine_options;
-use crate::disk::{Disk, create_folder};
+use crate::disk::{Disk, create_folder, poll_to_end};
 use crate::error::ServerError;
 use crate::identity;
 
@@ -21,16 +20,6 @@ const CACHE_BYTES: usize = 128 << 20;
 pub struct Store {
     folder: PathBuf,
     pub(crate) engine: BoxedEngine<Disk>,
-}
-
-/// Runs a future whose file operations all block.
-fn poll_to_end<T>(future: impl Future<Output = T>) -> T {
-    let mut future = Box::pin(future);
-    loop {
-        if let Some(done) = future.as_mut().now_or_never() {
-            return done;
-        }
-    }
 }
 
 /// Like [`storage::verify::verify`], but on the server's disk, so that a program holds no second copy of the journal.
@@ -59,6 +48,14 @@ impl Store {
     /// # Errors
     /// Those of [`Store::create`], and if the folder is missing.
     pub fn open(folder: &Path, engine: Option<&str>) -> Result<Option<Self>, ServerError> {
+        Self::engine_of(folder, engine)?.map(|engine| Self::open_engine(folder, engine)).transpose()
+    }
+
+    /// The engine that opens the store in `folder`, or `None` if there is no store yet. It changes nothing.
+    pub(crate) fn engine_of<'a>(
+        folder: &Path,
+        engine: Option<&'a str>,
+    ) -> Result<Option<&'a str>, ServerError> {
         let foreign = |why: &str, help| {
             Err(ServerError::Foreign { folder: folder.to_owned(), why: why.to_owned(), help })
         };
@@ -83,7 +80,7 @@ impl Store {
                 let (folder, found, given) = (folder.to_owned(), own.to_owned(), given.to_owned());
                 Err(ServerError::Mismatch { folder, what: "engine", found, given })
             }
-            (Some(own), given) => Self::open_engine(folder, given.unwrap_or(own)).map(Some),
+            (Some(own), given) => Ok(Some(given.unwrap_or(own))),
             // A store's file names begin with a file number. If all numbers are 0, as the lock file's is, no data was
             // ever written, so treat the folder as empty.
             (None, _) if names.iter().all(|name| name.starts_with("0000000000.")) => Ok(None),
