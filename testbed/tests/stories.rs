@@ -80,7 +80,7 @@ fn story_of_a_transaction_tells_its_timestamps_and_locks() {
         ("rollback-collapsed", "transaction 6 was rolled back on the same key"),
         ("secondary-before-primary", "its primary k01 has not committed"),
         ("old-owner-writes", "after it has frozen it"),
-        ("timestamp-falls-back", "timestamp 57 after it has issued 154"),
+        ("timestamp-falls-back", "timestamp 48 after it has issued 146"),
     ]);
     let lost_update =
         ["starts transaction 5", "reads k04a", "prewrites k04a = 99", "prewrites k04a = 102", "commits k04a"];

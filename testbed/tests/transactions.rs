@@ -149,7 +149,7 @@ fn checking_an_exported_history_finds_the_same_anomaly_as_the_run() {
         );
     };
     violation(Bug::RollbackCollapsed, COURSE, Some("commit-primary-failure"), 12);
-    violation(Bug::CommitBelowRead, SWARM, Some("raft-lsm"), 12);
+    violation(Bug::CommitBelowRead, SWARM, Some("raft-lsm"), 13);
 }
 
 #[test]

@@ -16,30 +16,31 @@ use crate::scan::Cursor;
 
 impl Database {
     /// Completes a region's pending move, if it has one.
-    ///
-    /// The old group freezes the region and returns its data, and the new group installs it. The scheduler records
-    /// this, and the old group drops the data (MIT 6.5840, shardkv).
     pub fn finish_move(&self, region: Region, until: Time) -> BoxedFuture<'_, Result<(), RequestTimeout>> {
-        boxed(|| async move {
-            let Region { span, version, group, moving_from } = region;
-            let Some(from) = moving_from else { return Ok(()) };
-            let ask = async |group, op| self.call(group, StoreOp::Shard { version, op }, until).await;
-            let content = match ask(from, ShardOp::Freeze { span: span.clone(), version }).await? {
-                Ret::Content(content) => content,
-                // Another mover has already finished this move.
-                Ret::NotHere => return Ok(()),
-                other => unreachable!("unexpected answer to Freeze: {other}"),
-            };
-            match ask(group, ShardOp::Install { span: span.clone(), version, content }).await? {
-                Ret::Done => {}
-                other => unreachable!("unexpected answer to Install: {other}"),
-            }
-            let moved = SchedulerOp::Moved { start: span.start.clone(), version };
-            self.call(SCHEDULER, StoreOp::Scheduler(moved), until).await?;
-            ask(from, ShardOp::Release { span, version }).await?;
-            self.env.observe(Event::RegionMoved);
-            Ok(())
-        })
+        boxed(|| self.hand_over(region, Event::RegionMoved, until))
+    }
+
+    /// The old group freezes the region and returns its data, the new group installs it, and the old group drops it (MIT
+    /// 6.5840, shardkv). The scheduler hears last. So an interrupted move stays in its map, and another client resumes it.
+    pub(crate) async fn hand_over(
+        &self,
+        region: Region,
+        done: Event,
+        until: Time,
+    ) -> Result<(), RequestTimeout> {
+        let Region { span, version, group, moving_from } = region;
+        let Some(from) = moving_from else { return Ok(()) };
+        let ask = async |group, op| self.call(group, StoreOp::Shard { version, op }, until).await;
+        // Without content, the region was installed and released already.
+        if let Ret::Content(content) = ask(from, ShardOp::Freeze { span: span.clone(), version }).await? {
+            let installed = ask(group, ShardOp::Install { span: span.clone(), version, content }).await?;
+            assert_eq!(installed, Ret::Done, "a new group must take its region");
+            ask(from, ShardOp::Release { span: span.clone(), version }).await?;
+        }
+        let moved = SchedulerOp::Moved { start: span.start, version };
+        self.call(SCHEDULER, StoreOp::Scheduler(moved), until).await?;
+        self.env.observe(done);
+        Ok(())
     }
 
     /// Runs one round of garbage collection in the groups of the region map, and in `extra_groups`. Each group drops a

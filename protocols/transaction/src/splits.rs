@@ -58,21 +58,9 @@ impl Database {
         })
     }
 
-    /// Unlike [`Database::finish_move`], this tells the scheduler last. A move stays in the map until the old group has
-    /// dropped its half, so an interruption leaks no data.
     async fn finish_splits(&self, regions: Vec<Region>, until: Time) -> Result<(), RequestTimeout> {
-        for Region { span, version, group, moving_from } in regions {
-            let Some(from) = moving_from else { continue };
-            let ask = async |group, op| self.call(group, StoreOp::Shard { version, op }, until).await;
-            // Without content, the half was installed and released already.
-            if let Ret::Content(content) = ask(from, ShardOp::Freeze { span: span.clone(), version }).await? {
-                let installed = ask(group, ShardOp::Install { span: span.clone(), version, content }).await?;
-                assert_eq!(installed, Ret::Done, "a new group must take its region");
-                ask(from, ShardOp::Release { span: span.clone(), version }).await?;
-            }
-            let moved = SchedulerOp::Moved { start: span.start, version };
-            self.call(SCHEDULER, StoreOp::Scheduler(moved), until).await?;
-            self.env.observe(Event::RegionSplit);
+        for region in regions {
+            self.hand_over(region, Event::RegionSplit, until).await?;
         }
         Ok(())
     }
