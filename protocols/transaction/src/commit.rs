@@ -92,7 +92,8 @@ impl Transaction {
         let mode = self.database.options.mode;
         // The primary's request names each key once more.
         let bytes = || mutations.iter().map(|(key, kind)| key.len() + bytes_of(key, kind)).sum::<usize>();
-        let is_small = mutations.len() <= ASYNC_KEYS_MAX && bytes() <= waves::REQUEST_BYTES_MAX;
+        let is_small = mutations.len() <= ASYNC_KEYS_MAX.min(self.database.batch_keys())
+            && bytes() <= waves::REQUEST_BYTES_MAX;
         // Validation needs the commit timestamp before the commit point.
         if mode.shards_choose() && !(is_small && self.spans.is_empty()) {
             CommitMode::Optimistic
@@ -172,7 +173,7 @@ impl Transaction {
         };
         let bytes = |key: &Bytes| bytes_of(key, &mutations[key]);
         let mut least = Timestamp::ZERO;
-        for (number, mut wave) in waves::primary_first(primary, keys, bytes).into_iter().enumerate() {
+        for (number, mut wave) in self.database.primary_first(primary, keys, bytes).into_iter().enumerate() {
             if number > 0 {
                 self.heartbeat(primary).await?;
             }
@@ -195,7 +196,7 @@ impl Transaction {
                         other => unreachable!("unexpected answer to Prewrite: {other}"),
                     }
                 }
-                wave = waves::divide(left, bytes).concat();
+                wave = self.database.divide(left, bytes).concat();
             }
         }
         self.leave_if_due()?;
@@ -284,7 +285,7 @@ impl Transaction {
         let database = self.database.clone();
         let mut until = database.now() + BACKGROUND_TIMEOUT;
         self.database.spawn(async move {
-            for wave in waves::divide(keys, |key| key.len()) {
+            for wave in database.divide(keys, |key| key.len()) {
                 // Give up after a timeout: other clients resolve the remaining locks.
                 if database.ask_wave(&wave, &op, until).await.is_err() {
                     break;

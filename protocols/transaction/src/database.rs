@@ -64,6 +64,11 @@ impl Database {
         self.options.bugs
     }
 
+    /// [`Options::batch_keys`].
+    pub fn batch_keys(&self) -> usize {
+        self.options.batch_keys.get()
+    }
+
     /// The client's clock.
     pub fn now(&self) -> Time {
         self.env.now()

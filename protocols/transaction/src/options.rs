@@ -1,6 +1,6 @@
 //! How a database's transactions behave.
 
-use std::num::NonZeroU32;
+use std::num::{NonZeroU32, NonZeroUsize};
 use std::time::Duration;
 
 use contract::Bugs;
@@ -17,6 +17,8 @@ pub struct Options {
     pub lock_ttl: Duration,
     /// The most pairs that one request of a scan returns. It also bounds the memory of garbage collection.
     pub scan_page: NonZeroU32,
+    /// The most keys that one request writes. Layers above divide their long jobs into batches of this size too.
+    pub batch_keys: NonZeroUsize,
     /// The most bytes of keys and values that one transaction writes.
     pub write_bytes_max: usize,
     /// Bugs planted in the client.
@@ -30,6 +32,7 @@ impl Default for Options {
             isolation: Isolation::Serializable,
             lock_ttl: Duration::from_secs(3),
             scan_page: const { NonZeroU32::new(1024).expect("a page is not empty") },
+            batch_keys: const { NonZeroUsize::new(1024).expect("a batch is not empty") },
             write_bytes_max: 128 << 20,
             bugs: Bugs::NONE,
         }

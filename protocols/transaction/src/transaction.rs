@@ -261,7 +261,7 @@ impl Transaction {
     /// Takes the pessimistic locks.
     async fn acquire(&mut self) -> Result<(), Error> {
         let (start, until, ttl, primary) = (self.start, self.until, self.ttl(), self.acquired[0].clone());
-        let waves = waves::primary_first(&primary, &self.acquired, |key| key.len());
+        let waves = self.database.primary_first(&primary, &self.acquired, |key| key.len());
         for (number, mut wave) in waves.into_iter().enumerate() {
             if number > 0 {
                 self.heartbeat(&primary).await?;
@@ -283,7 +283,7 @@ impl Transaction {
                     }
                     left.extend(keys);
                 }
-                wave = waves::divide(left, |key| key.len()).concat();
+                wave = self.database.divide(left, |key| key.len()).concat();
             }
         }
         // A conflict may have advanced `self.snapshot` after some keys were locked. Those keys need no new check: their

@@ -20,8 +20,6 @@ use super::{Index, IndexState, Store, Table};
 use crate::error::{Result, SqlState};
 use crate::parser::ast::{IndexDefinition, Name, RelationKind};
 
-/// The most rows that one transaction of a build or a purge takes.
-pub(super) const BATCH: usize = 1024;
 /// A step gives up after this many conflicts.
 const ATTEMPTS: u32 = 50;
 const PAUSE: Duration = Duration::from_millis(2);
@@ -109,7 +107,8 @@ impl Build<'_> {
             let step = async |store: &mut Store, attempts: u32| {
                 let (table, _) = self.find(store).await?;
                 // A smaller batch meets fewer writers.
-                store.backfill(&table, &self.index, span.clone(), BATCH >> attempts.min(BATCH.ilog2())).await
+                let most = self.database.batch_keys();
+                store.backfill(&table, &self.index, span.clone(), most >> attempts.min(most.ilog2())).await
             };
             rest = retry(self.database, self.timeout, step).await?;
         }
@@ -148,6 +147,7 @@ impl Store {
 
 /// Deletes the entries of dropped and truncated indexes. Any session may finish what another began.
 pub(crate) async fn purge_dropped(database: &Database, timeout: Duration) -> Result<()> {
+    let batch = database.batch_keys();
     let first_mark = async |store: &mut Store, _| {
         Ok(store.transaction.scan(&keys::all_garbage(), Order::Ascending, 1).await?.pop())
     };
@@ -155,12 +155,12 @@ pub(crate) async fn purge_dropped(database: &Database, timeout: Duration) -> Res
         let mut rest = Some(keys::with_prefix(&keys::entries(keys::index_of_garbage(&mark)?)));
         while let Some(span) = &rest {
             let step = async |store: &mut Store, _| {
-                let page = store.transaction.scan(span, Order::Ascending, BATCH).await?;
+                let page = store.transaction.scan(span, Order::Ascending, batch).await?;
                 page.iter().try_for_each(|(key, _)| store.transaction.delete(key.clone()))?;
-                if page.len() < BATCH {
+                if page.len() < batch {
                     store.transaction.delete(mark.clone())?;
                 }
-                Ok(page.get(BATCH - 1).map(|(last, _)| rest_after(span.clone(), last)))
+                Ok(page.get(batch - 1).map(|(last, _)| rest_after(span.clone(), last)))
             };
             rest = retry(database, timeout, step).await?;
         }

@@ -210,7 +210,7 @@ impl Store {
                     &table,
                     table.indexes.last().expect("an index was added"),
                     span,
-                    super::build::BATCH,
+                    self.database.batch_keys(),
                 )
                 .await?;
         }
