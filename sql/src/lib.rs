@@ -40,5 +40,6 @@ pub use limits::STATEMENT_BYTES_MAX;
 pub use outcome::{Command, Outcome, ResultColumn};
 pub use parser::Script;
 pub use session::{Session, Settings, Status};
+pub use store::{audit_tables, is_key_of_number};
 pub use value::{Type, Value};
 pub use wire::{Client, Connection, Next};

@@ -74,6 +74,7 @@
 //! - The paper's observers and notifications (§2.4) are not implemented.
 
 mod any_store;
+mod audit;
 mod bugs;
 mod columns;
 mod display;
@@ -99,6 +100,7 @@ use contract::{
 };
 
 pub use crate::mvcc::Timestamp;
+pub use audit::{StoreAudit, StoreBreach};
 pub use columns::{Columns, columns};
 pub use filter::{Field, RowFilter};
 pub use op::{

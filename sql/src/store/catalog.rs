@@ -235,7 +235,7 @@ impl Store {
     }
 }
 
-fn decode(bytes: &[u8]) -> Result<Relation> {
+pub(super) fn decode(bytes: &[u8]) -> Result<Relation> {
     let relation = bytes.strip_prefix(&[FORMAT]).and_then(|bytes| postcard::from_bytes(bytes).ok());
     relation.ok_or_else(|| keys::corrupt("a descriptor"))
 }

@@ -51,6 +51,11 @@ pub(super) fn entries(index: Id) -> Vec<u8> {
     [&[ENTRY][..], &index.0.to_be_bytes()].concat()
 }
 
+/// The start of the keys of the index that has this entry. `None` for a key of another kind.
+pub(super) fn index_prefix(key: &[u8]) -> Option<&[u8]> {
+    key.get(..=size_of::<Id>()).filter(|prefix| prefix[0] == ENTRY)
+}
+
 /// The end of the keys of the index that has this entry.
 pub(super) fn end_of_index(entry: &[u8]) -> Bytes {
     let mut end = [BEYOND; 2 + size_of::<Id>()];

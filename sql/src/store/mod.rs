@@ -11,6 +11,7 @@
 //!
 //! Calls to `bugs::` are planted bugs, which a reader can skip.
 
+mod audit;
 mod bugs;
 mod build;
 mod catalog;
@@ -26,6 +27,7 @@ use std::time::Duration;
 use contract::{Bytes, Time};
 use transaction::{Database, Transaction};
 
+pub use self::audit::{audit_tables, is_key_of_number};
 pub(crate) use self::build::{build_index, purge_dropped};
 pub(crate) use self::catalog::{Catalog, Column, Index, IndexState, Relation, Table};
 pub(crate) use self::cursor::{ColumnTest, Cursor, KeyRange};

@@ -8,8 +8,8 @@ use crate::error::{Error, Result, SqlState};
 use crate::value::Value;
 
 /// The key of a row in an index.
-struct EntryKey {
-    key: Bytes,
+pub(super) struct EntryKey {
+    pub(super) key: Bytes,
     /// Whether the key consists of the index's columns alone. Two transactions that add the same values then write the
     /// same key, so one of them fails at any isolation level.
     is_exclusive: bool,
@@ -17,7 +17,7 @@ struct EntryKey {
 
 impl Table {
     /// The values of the first index, as the other indexes store them.
-    fn locator(&self, row: &[Value]) -> Vec<u8> {
+    pub(super) fn locator(&self, row: &[Value]) -> Vec<u8> {
         let mut locator = Vec::new();
         self.indexes[0].columns.iter().for_each(|column| keys::push(&mut locator, &row[*column]));
         locator
@@ -27,7 +27,7 @@ impl Table {
         [&keys::entries(self.indexes[0].id), locator].concat().into()
     }
 
-    fn entry_key(&self, index: &Index, row: &[Value]) -> EntryKey {
+    pub(super) fn entry_key(&self, index: &Index, row: &[Value]) -> EntryKey {
         let mut key = keys::entries(index.id);
         index.columns.iter().for_each(|column| keys::push(&mut key, &row[*column]));
         // `NULL` equals nothing, so even a unique index may hold it many times.
