@@ -3,7 +3,9 @@
 use std::process::ExitCode;
 use std::time::Duration;
 
+use cpu_time::ThreadTime;
 use testbed::Exceeded;
+use testbed::commands::guest_cpu_time;
 
 use crate::args::LimitArgs;
 use crate::memory;
@@ -59,6 +61,13 @@ impl Limits {
             most.filter(|most| holds > *most).map(Exceeded::Memory)
         }
     }
+}
+
+/// A callback for [`testbed::run_spec_within`] that does not depend on the machine's load. The run must start now, on
+/// this thread.
+pub(crate) fn cpu_watch(most: Duration) -> impl FnMut() -> Option<Exceeded> {
+    let (begun, of_guests) = (ThreadTime::now(), guest_cpu_time());
+    move || (begun.elapsed() + (guest_cpu_time() - of_guests) > most).then_some(Exceeded::CpuTime(most))
 }
 
 /// Carries out the one run for which a sweep has started this process.

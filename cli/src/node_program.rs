@@ -6,15 +6,19 @@ use std::path::Path;
 
 use toml::Value;
 
-use crate::problem::Problem;
+use crate::problem::{Problem, warn};
 use crate::text::{one_line, quoted};
 
 /// Linux reads this much of a script's first line (`BINPRM_BUF_SIZE`).
 const HEAD_BYTES: u64 = 256;
 
-/// The absolute path of a node's program. As in Maelstrom, a bare name is a file of the current folder. This
+/// Java's `ProcessBuilder`, and so Maelstrom, gives this shell a file that the kernel cannot execute (OpenJDK's
+/// `childproc.c`, `execve_as_traditional_shell_script`).
+const SHELL: &str = "/bin/sh";
+
+/// The words that start a node's program, with its absolute path. As in Maelstrom, a bare name is a file of the current folder. This
 /// checks that it can start, because the kernel's own errors do not say why a script cannot.
-pub(crate) fn locate(bin: &Path) -> Result<String, Problem> {
+pub(crate) fn locate(bin: &Path) -> Result<Vec<String>, Problem> {
     let refuse = |what: &str, help: &str| Problem::refused(format!("{}: {what}", bin.display()), help);
     let mut head = Vec::new();
     let read = File::open(bin).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
@@ -22,18 +26,29 @@ pub(crate) fn locate(bin: &Path) -> Result<String, Problem> {
     let path =
         path.map_err(|error| refuse(&error.to_string(), "give --bin the path of the node's built program"))?;
     let first = String::from_utf8_lossy(head.split(|byte| *byte == b'\n').next().unwrap_or_default());
+    let mut words = Vec::new();
     match first.strip_prefix("#!") {
         _ if head.starts_with(b"\x7fELF") => {}
-        None => {
-            let help = "build it, or begin a script with a line such as #!/usr/bin/env python3";
-            return Err(refuse(
-                "it is neither a Linux program nor a script that names its interpreter",
-                help,
-            ));
+        // A shell refuses such a file too.
+        None if head.is_empty() || head.contains(&0) => {
+            let help = "build it for Linux, or give a script that starts it";
+            return Err(refuse("it is neither a Linux program nor a script", help));
         }
-        Some(line) if line.ends_with('\r') => {
+        None if first.starts_with("\u{feff}#!") => {
+            return Err(refuse("a byte order mark hides its #!", "save the file as UTF-8 without one"));
+        }
+        _ if first.ends_with('\r') => {
             return Err(refuse("line 1 ends with a carriage return", "save the file with Unix line ends"));
         }
+        None if path.extension().is_some_and(|extension| extension != "sh") => {
+            let what = format!("{} has no #! line, so {SHELL} runs it", bin.display());
+            warn(
+                &what,
+                "if it is no shell script, build it, or begin it with a line such as #!/usr/bin/env python3",
+            );
+            words.push(SHELL.to_owned());
+        }
+        None => words.push(SHELL.to_owned()),
         Some(line) => {
             if let Some(name) = missing_interpreter(line) {
                 let what =
@@ -48,11 +63,13 @@ pub(crate) fn locate(bin: &Path) -> Result<String, Problem> {
             &format!("run chmod +x {}", quoted(&bin.display().to_string())),
         ));
     }
-    path.into_os_string().into_string().map_err(|_| refuse("its path is not UTF-8", "rename it"))
+    words
+        .push(path.into_os_string().into_string().map_err(|_| refuse("its path is not UTF-8", "rename it"))?);
+    Ok(words)
 }
 
 /// The keys of `[cluster]` that run a program with these arguments, exactly as they are.
-pub(crate) fn cluster_keys(program: &str, arguments: &[String]) -> Vec<(&'static str, Value)> {
+pub(crate) fn cluster_keys(program: &[String], arguments: &[String]) -> Vec<(&'static str, Value)> {
     let mut options = toml::Table::new();
     // Braces may be placeholders in a command or a variable, but never in the value of an option.
     let mut literal = |text: &str, plain: String| match text.contains('{') {
@@ -63,7 +80,7 @@ pub(crate) fn cluster_keys(program: &str, arguments: &[String]) -> Vec<(&'static
             format!("{{{name}}}")
         }
     };
-    let words = [program].into_iter().chain(arguments.iter().map(String::as_str));
+    let words = program.iter().chain(arguments);
     let command = Vec::from_iter(words.map(|word| literal(word, quoted(word)))).join(" ");
     // `#!/usr/bin/env` must find the interpreter that the user's shell finds.
     let path = std::env::var("PATH").ok().map(|path| literal(&path, path.clone()));

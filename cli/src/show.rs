@@ -35,6 +35,11 @@ pub(crate) fn fault(fired @ Fired { at, name, because, .. }: &Fired) -> String {
     format!("  {} {name}{cause}: {}\n", plain(&at.to_string()), plain(&fired.description()))
 }
 
+/// The last line of a failure's summary.
+pub(crate) fn reproduce_line(command: &str, out: OutputStream, term: &Terminal) -> String {
+    term.folder(out).command(&format!("{} ", term.paint(out, Style::Bold, "reproduce: ")), command)
+}
+
 /// The message, signature and evidence of a violation.
 pub(crate) fn evidence(verdict: &Verdict) -> String {
     let Verdict::Violation(finding) = verdict else { return String::new() };
@@ -207,7 +212,7 @@ pub(crate) fn report(
         line("response", percentiles("response") + ", from arrival");
     }
     if measurements.includes_preload() && report.verdict == Verdict::Ok {
-        line("warning", "the preload outlasted the warm-up; lengthen it".to_owned());
+        line("warning", "the preload outlasted the warm-up; lengthen `preload`".to_owned());
     }
     for warning in warnings {
         line("warning", warning.to_string());

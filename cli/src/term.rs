@@ -5,6 +5,10 @@ use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
 
 use crate::text::sanitize;
+use crate::wrap::{self, LineFolder};
+
+/// The column at which a summary's values begin.
+const VALUES_COLUMN: usize = 12;
 
 /// The capabilities of the terminal.
 #[derive(Clone, Copy, Debug)]
@@ -69,6 +73,20 @@ impl Terminal {
             OutputStream::Stdout => self.colour_out,
             OutputStream::Stderr => self.colour_err,
         }
+    }
+
+    /// Fits lines to the terminal behind `out`.
+    pub(crate) fn folder(&self, out: OutputStream) -> LineFolder {
+        let terminal = match out {
+            OutputStream::Stdout => console::Term::stdout(),
+            OutputStream::Stderr => console::Term::stderr(),
+        };
+        LineFolder { columns: wrap::columns(&terminal) }
+    }
+
+    /// Writes a summary whose values follow labels, and folds its long lines.
+    pub(crate) fn write_summary(&self, out: OutputStream, text: &str) {
+        self.write(out, &self.folder(out).text(text, VALUES_COLUMN));
     }
 
     /// Writes text for people. Its control characters are replaced, so no name from a file can command the terminal.

@@ -43,6 +43,7 @@ impl TestDir {
     pub(crate) fn command(&self, args: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_seedbed"));
         command.args(args).current_dir(&self.0).env("NO_COLOR", "1").env_remove("GITHUB_ACTIONS");
+        command.env_remove("COLUMNS");
         command
     }
 
@@ -50,13 +51,23 @@ impl TestDir {
         CommandOutput::from(self.command(args).output().expect("seedbed should start"))
     }
 
-    /// Runs a command line in a terminal of 60 columns. `@` begins a path in the repository.
+    /// Runs a command line. `@` begins a path in the repository.
     pub(crate) fn line(&self, line: &str) -> CommandOutput {
+        CommandOutput::from(self.parsed(line).output().expect("seedbed should start"))
+    }
+
+    /// Runs a command line as in a terminal of this width.
+    pub(crate) fn line_within(&self, columns: usize, line: &str) -> CommandOutput {
+        let output = self.parsed(line).env("COLUMNS", columns.to_string()).output();
+        CommandOutput::from(output.expect("seedbed should start"))
+    }
+
+    fn parsed(&self, line: &str) -> Command {
         let expand =
             |word: &str| word.strip_prefix('@').map_or(word.to_owned(), |path| format!("{ROOT}{path}"));
         let mut command = self.command(&[]);
-        command.args(line.split_whitespace().map(expand)).env("COLUMNS", "60");
-        CommandOutput::from(command.output().expect("seedbed should start"))
+        command.args(line.split_whitespace().map(expand));
+        command
     }
 
     pub(crate) fn write(&self, file: &str, content: impl AsRef<[u8]>) {
@@ -467,7 +478,7 @@ fn compare_command_reports_the_same_differences_on_any_thread_count() {
     let apart = &cells[1]["figures"]["latency p50"]["difference"]["paired"];
     assert!(apart["mean"].as_f64() > apart["half_width"].as_f64(), "{apart}");
     assert_eq!(dir.read("c.csv").lines().count(), 1 + 4 * 3);
-    assert!(compared.err.contains("separates lsm hdd from lsm nvme most"), "{}", compared.err);
+    assert!(compared.err.contains("With disk.profile=hdd:\n  btree is best in catch-up"), "{}", compared.err);
 
     // Running the comparison on one thread must print the same output.
     let again = dir.run(&[&args[..], &["--jobs", "1"]].concat()).exits(0);

@@ -27,11 +27,9 @@ fn rising_rates_conclude_with_the_first_overload_and_fit_the_terminal() {
         "name = 'load'\nbudget.time = '2s'\ncluster.clients = 2\nworkload = [{ mix = { put = 1 } }]",
     );
     let line = "compare load.toml --seeds 0..2 --json";
-    let compared = dir.line(&format!("{line} --vary workload.rate=20,50,100,2000,3000")).exits(0);
+    let compared = dir.line_within(60, &format!("{line} --vary workload.rate=20,50,100,2000,3000")).exits(0);
     assert_eq!(compared.json()["conclusion"]["overload"], "2000");
-    // A command to copy must stay on one line.
-    let mut prose = compared.err.lines().filter(|line| !line.trim_start().starts_with("seedbed "));
-    assert_eq!(prose.find(|line| line.chars().count() > 60), None);
+    assert_eq!(compared.err.lines().find(|line| line.chars().count() > 60), None);
 }
 
 #[test]
@@ -40,4 +38,58 @@ fn noise_gets_no_recommended_seed() {
     let compared = dir.line("compare small.toml --vary net.latency=200us,201us --seeds 0..4").exits(0);
     assert!(compared.out.contains("No variant is clearly better"), "{}", compared.out);
     assert!(!compared.out.contains("separates"), "{}", compared.out);
+}
+
+const STORE: &str = "name = 'store'\nbudget.time = '3s'\ncluster = { nodes = 1, protocol = 'solo', clients = 8 }\n\
+                     workload = [{ keys = 1000, rate = 100 }]";
+
+#[test]
+fn variant_whose_preload_is_too_slow_gets_no_rank_before_the_table() {
+    let dir = TestDir::new("compare-unranked");
+    dir.write("store.toml", STORE);
+    let line =
+        "compare store.toml --seeds 0..2 --set workload.preload=500ms --vary disk.profile=nvme,hdd --json";
+    let compared = dir.line(line).exits(1);
+    let conclusion = &compared.json()["conclusion"];
+    assert_eq!((&conclusion["unranked"], &conclusion["best"]), (&json!(["hdd"]), &json!({})));
+    let first = compared.err.lines().nth(2).unwrap_or_default();
+    assert!(
+        first.starts_with("hdd has no rank, because 2 of 2 runs failed: the preload"),
+        "{}",
+        compared.err
+    );
+    assert!(compared.err.contains("  disk.flush: "), "{}", compared.err);
+}
+
+#[test]
+fn compared_engines_have_equal_memory_and_a_conclusion_for_each_disk() {
+    let dir = TestDir::new("compare-engines");
+    dir.write("store.toml", STORE);
+    let line = "compare store.toml --seeds 0..2 --vary cluster.engine=lsm,btree --vary disk.profile=nvme,hdd";
+    let out = dir.line(line).exits(0).out;
+    for part in [
+        "Each engine has 2.00 MiB of memory.",
+        "  engine.cache: 1MiB for lsm; 2MiB for btree\n",
+        "\nWith disk.profile=nvme:\n",
+        "\nWith disk.profile=hdd:\n",
+    ] {
+        assert!(out.contains(part), "`{part}` is missing in:\n{out}");
+    }
+    assert!(!out.contains("amplification"), "a few kilobytes say nothing about it:\n{out}");
+    let out = dir.line(&format!("{line} --set engine.memtable=64KiB")).exits(0).out;
+    assert!(out.contains("memory differs: btree has 8.00 MiB, lsm has 1.06 MiB."), "{out}");
+}
+
+#[test]
+fn protocols_show_their_different_defaults_and_take_one_time_to_suspect_a_leader() {
+    let dir = TestDir::new("compare-suspicion");
+    let line = "compare small.toml --seeds 0 --vary cluster.protocol=raft,multi-paxos,vr,zab,abd";
+    let out = dir.line(line).exits(0).out;
+    let suspicion = "  cluster.suspect-after: 150ms to 300ms for raft, multi-paxos and vr; 400ms for zab\n";
+    assert!(out.contains(suspicion) && out.contains("; 200 for vr\n"), "{out}");
+    let out = dir.line(&format!("{line} --set cluster.suspect-after=100ms")).exits(0).out;
+    assert!(out.contains(": 100ms to 200ms for raft, multi-paxos and vr; 100ms for zab\n"), "{out}");
+    let run = "run small.toml --json --set cluster.suspect-after=150ms --set cluster.options.heartbeat-interval=9ms";
+    let options = json!({ "election-timeout": ["150ms", "300ms"], "heartbeat-interval": "9ms" });
+    assert_eq!(dir.line(run).exits(0).json()["plan"]["options"], options);
 }

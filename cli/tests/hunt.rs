@@ -75,8 +75,9 @@ fn liveness_failure_shows_the_leader_term_and_cluster_members() {
 #[test]
 fn explain_output_fits_the_terminal_and_does_not_depend_on_thread_count() {
     let dir = TestDir::new("explain");
-    let explain =
-        |jobs| dir.line(&format!("explain @replays/ack-before-fsync.json --jobs {jobs}")).exits(1).out;
+    let explain = |jobs| {
+        dir.line_within(60, &format!("explain @replays/ack-before-fsync.json --jobs {jobs}")).exits(1).out
+    };
     let out = explain(1);
     assert!(out.contains("at 0.1610 s") && out.lines().all(|line| line.chars().count() <= 60), "{out}");
     assert_eq!(out, explain(3));

@@ -1,6 +1,6 @@
 //! What a person sees in a terminal: help, progress, widths, and the remedies for mistakes.
 
-use crate::command::{IMPOSSIBLE, SCENARIO, TestDir};
+use crate::command::{IMPOSSIBLE, ROOT, SCENARIO, TestDir};
 use crate::views::EXPLORE;
 
 #[test]
@@ -19,12 +19,33 @@ fn help_groups_the_commands_and_fits_80_columns() {
 #[test]
 fn steps_of_a_counterexample_are_sentences_of_one_line() {
     let dir = TestDir::new("terminal-steps");
-    let args = Vec::from_iter(EXPLORE.split_whitespace());
-    let out = dir.command(&args).env("COLUMNS", "80").output().expect("seedbed should start").stdout;
-    let out = String::from_utf8_lossy(&out);
+    let out = dir.line_within(80, EXPLORE).out;
     assert!(out.lines().all(|line| line.chars().count() <= 80), "{out}");
     assert!(out.contains("  n2 receives request-vote e1 last=0@e0 from n1 → follower e1\n"), "{out}");
     assert!(out.contains("  n1 completes its oldest write\n"), "{out}");
+}
+
+#[test]
+fn summaries_and_lists_fit_80_columns_and_keep_their_words() {
+    let dir = TestDir::new("terminal-width");
+    dir.write("saved.json", dir.read(&format!("{ROOT}replays/ack-before-fsync.json")));
+    let failing = format!("--set {IMPOSSIBLE} --set net.loss=0.01 --set cluster.engine=btree-rollback");
+    let (run, sweep) =
+        (format!("run small.toml {failing}"), format!("sweep small.toml --seeds 0 --verbose {failing}"));
+    for line in ["list", "replay saved.json", &run, &sweep] {
+        let (whole, folded) = (dir.line(line).out, dir.line_within(80, line).out);
+        assert!(whole.lines().any(|line| line.chars().count() > 80), "{whole}");
+        assert_eq!(folded.lines().find(|line| line.chars().count() > 80), None, "{folded}");
+        // The numbers include real times.
+        let words =
+            whole.split_whitespace().filter(|word| word.len() > 4 && !word.contains(char::is_numeric));
+        for word in words {
+            assert!(folded.contains(word), "`{word}` is missing in:\n{folded}");
+        }
+    }
+    let folded = dir.line_within(80, &run).out;
+    let (_, command) = folded.split_once("reproduce:  seedbed ").expect("the run should fail");
+    assert_eq!(dir.line(&command.replace("\\\n", "")).field("digest"), dir.line(&run).field("digest"));
 }
 
 #[test]

@@ -17,7 +17,7 @@ fn play_command_explains_a_bug_from_a_replay_a_script_or_a_counterexample() {
     for file in
         ["@replays/vote-not-durable.json", "@protocols/testscripts/raft/vote_not_durable_bug", "found.json"]
     {
-        let story = dir.line(&format!("play {file}")).exits(1).out;
+        let story = dir.line_within(60, &format!("play {file}")).exits(1).out;
         assert!(story.lines().all(|line| line.chars().count() <= 60), "{story}");
         let story = story.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in [

@@ -22,6 +22,8 @@
 
 use std::fmt::{self, Debug, Display};
 use std::hash::Hash;
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, Serialize, de::DeserializeOwned};
 
@@ -520,6 +522,16 @@ pub trait ProtocolOptions:
     /// [`ProtocolOptions::check`].
     fn check_for(&self, _voters: usize) -> Result<(), String> {
         Ok(())
+    }
+    /// The silence after which a follower suspects its leader. `None` if the protocol has no leader.
+    fn suspicion(&self) -> Option<RangeInclusive<Duration>> {
+        None
+    }
+    /// These options, changed so that the shortest such silence is `silence`. The leader then sends three heartbeats in
+    /// that time. Scenarios set this with `cluster.suspect-after`.
+    #[must_use]
+    fn suspecting_after(self, _silence: Duration) -> Self {
+        self
     }
 }
 

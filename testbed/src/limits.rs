@@ -34,6 +34,7 @@ pub struct Limit {
 pub const LIMITS: &[Limit] = &[
     limit("cluster.nodes", "1000", "120 MiB; Raft needs over 6 minutes per simulated second"),
     limit("cluster.clients", "50000", "100 MiB"),
+    limit("engine.memory", "\"1GiB\"", "as much memory as clients write"),
     limit("engine.memtable", "\"1GiB\"", "as much memory as clients write"),
     limit("engine.level", "\"1GiB\"", "none"),
     limit("engine.cache", "\"1GiB\"", "as much memory as clients write"),

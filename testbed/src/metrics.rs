@@ -15,6 +15,43 @@ pub struct Metric {
     measure: &'static str,
     /// The measures by whose sum it is divided.
     per: &'static [&'static str],
+    /// A smaller difference does not matter, however large its share is.
+    pub(crate) floor: f64,
+    precondition: Option<Precondition>,
+}
+
+/// What a run needs for a metric to mean something.
+#[derive(Clone, Copy, Debug)]
+struct Precondition {
+    about: &'static str,
+    holds: fn(&Measurements) -> bool,
+}
+
+const LEADER: Precondition =
+    Precondition { about: "a protocol with a leader", holds: Measurements::had_leader };
+
+/// Until then, an engine only appends to its log.
+const FULL_MEMTABLE: Precondition = Precondition {
+    about: "more writes than the memtable holds",
+    holds: |run| {
+        let spec = run.spec();
+        value(run, "data-bytes-written") / f64::from(spec.world.nodes) >= spec.engine.memtable_bytes as f64
+    },
+};
+
+/// With less, an engine's files are mostly its preallocated log.
+const ENOUGH_DATA: Precondition = Precondition {
+    about: "1 MiB of data, and twice what the memtable holds",
+    holds: |run| value(run, "data-bytes") >= (2 * run.spec().engine.memtable_bytes).max(1 << 20) as f64,
+};
+
+const PAGE_CACHE: Precondition = Precondition {
+    about: "a limit on `disk.page-cache`",
+    holds: |run| run.spec().settings.page_cache.is_some(),
+};
+
+fn value(run: &Measurements, measure: &str) -> f64 {
+    run.value(measure).expect("a metric should be made of known measures")
 }
 
 const fn cost(
@@ -23,7 +60,7 @@ const fn cost(
     measure: &'static str,
     per: &'static [&'static str],
 ) -> Metric {
-    Metric { name, unit, is_gain: false, measure, per }
+    Metric { name, unit, is_gain: false, measure, per, floor: 0.0, precondition: None }
 }
 
 const fn gain(
@@ -43,36 +80,54 @@ pub const METRICS: &[Metric] = &[
     gain("throughput", "op/s", "answered", &["seconds"]),
     cost("response p50", "ms", "response-p50-ms", &[]),
     cost("response p99", "ms", "response-p99-ms", &[]),
-    cost("dropped", "%", "dropped", &["offered"]),
+    cost("dropped", "%", "dropped", &["offered"]).above(1.0),
     cost("service p50", "ms", "latency-p50-ms", &[]),
     cost("service p99", "ms", "latency-p99-ms", &[]),
-    cost("longest outage", "ms", "longest-unavailable-ms", &[]),
-    cost("total outage", "ms", "unavailable-ms", &[]),
-    cost("elections", "", "elections", &[]),
-    cost("longest without leader", "ms", "longest-leaderless-ms", &[]),
-    cost("catch-up", "ms", "catch-up-ms", &[]),
+    cost("longest outage", "ms", "longest-unavailable-ms", &[]).above(20.0),
+    cost("total outage", "ms", "unavailable-ms", &[]).above(20.0),
+    cost("elections", "", "elections", &[]).above(0.5).needing(LEADER),
+    cost("longest without leader", "ms", "longest-leaderless-ms", &[]).above(20.0).needing(LEADER),
+    cost("catch-up", "ms", "catch-up-ms", &[]).above(2.0),
     cost("messages per operation", "", "peer-messages", OPERATION),
     cost("bytes per operation", "", "peer-bytes", OPERATION),
-    cost("fsyncs per operation", "", "disk-flushes", OPERATION),
-    cost("write amplification", "", "write-amplification", &[]),
-    cost("read amplification", "", "read-amplification", &[]),
-    cost("space amplification", "", "space-amplification", &[]),
-    cost("seeks per operation", "", "seeks", OPERATION),
-    gain("engine cache hits", "%", "engine-cache-hits", &["engine-cache-hits", "engine-cache-misses"]),
-    gain("page cache hits", "%", "page-cache-hits", &["page-cache-hits", "disk-reads"]),
-    cost("write stalls", "", "write-stalls", &[]),
-    cost("aborts per commit", "", "aborted", COMMIT),
+    cost("fsyncs per operation", "", "disk-flushes", OPERATION).above(0.02),
+    cost("write amplification", "", "write-amplification", &[]).needing(FULL_MEMTABLE),
+    cost("read amplification", "", "read-amplification", &[]).above(0.02),
+    cost("space amplification", "", "space-amplification", &[]).needing(ENOUGH_DATA),
+    cost("seeks per operation", "", "seeks", OPERATION).above(0.02),
+    gain("engine cache hits", "%", "engine-cache-hits", &["engine-cache-hits", "engine-cache-misses"])
+        .above(1.0),
+    gain("page cache hits", "%", "page-cache-hits", &["page-cache-hits", "disk-reads"])
+        .above(1.0)
+        .needing(PAGE_CACHE),
+    cost("write stalls", "", "write-stalls", &[]).above(0.5),
+    cost("aborts per commit", "", "aborted", COMMIT).above(0.005),
     cost("requests per commit", "", "requests", COMMIT),
-    cost("locks met per commit", "", "locks-met", COMMIT),
-    cost("under-replicated groups", "", "under-replicated", &[]),
+    cost("locks met per commit", "", "locks-met", COMMIT).above(0.005),
+    cost("under-replicated groups", "", "under-replicated", &[]).above(0.5),
 ];
 
 impl Metric {
-    /// Its value for a run. It is not finite if the run has none.
+    const fn above(self, floor: f64) -> Self {
+        Self { floor, ..self }
+    }
+
+    const fn needing(self, precondition: Precondition) -> Self {
+        Self { precondition: Some(precondition), ..self }
+    }
+
+    /// Its value for a run. It is not finite if the run has none, or lacks what the metric [needs](Self::needs).
     pub fn of(&self, run: &Measurements) -> f64 {
-        let value = |name: &&str| run.value(name).expect("a metric should be made of known measures");
-        let divisor = if self.per.is_empty() { 1.0 } else { self.per.iter().map(value).sum() };
-        value(&self.measure) / divisor * if self.unit == "%" { 100.0 } else { 1.0 }
+        if self.precondition.is_some_and(|precondition| !(precondition.holds)(run)) {
+            return f64::NAN;
+        }
+        let divisor = if self.per.is_empty() { 1.0 } else { self.per.iter().map(|it| value(run, it)).sum() };
+        value(run, self.measure) / divisor * if self.unit == "%" { 100.0 } else { 1.0 }
+    }
+
+    /// What a run needs for the metric to mean something.
+    pub fn needs(&self) -> Option<&'static str> {
+        self.precondition.map(|precondition| precondition.about)
     }
 
     /// Its name with its unit.

@@ -5,11 +5,12 @@ mod page;
 mod summary;
 mod variants;
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use testbed::compare::{Cell, Conclusion, Outcome, Variants};
+use testbed::compare::{Cell, Conclusion, Outcome, Setting, Variants, engine_memory};
 use testbed::metrics::METRICS;
 use testbed::scenario::ScenarioError;
 use testbed::show::{self, Curves};
@@ -29,7 +30,7 @@ use crate::progress_line::ProgressLine;
 use crate::scenarios;
 use crate::stopwatch::Stopwatch;
 use crate::term::Terminal;
-use crate::text::count;
+use crate::text::{bytes, count};
 use crate::thread_pool::ThreadPool;
 use crate::views;
 
@@ -59,27 +60,66 @@ impl Comparison<'_> {
 
     /// The indices of the metrics to show.
     fn metrics(&self) -> Vec<usize> {
+        // A B-tree counts each page on the way to a key, and an LSM tree only blocks of data.
+        let is_comparable = |metric: &usize| {
+            !(self.experiment.varies_engine() && METRICS[*metric].name == "engine cache hits")
+        };
         match &self.experiment.chosen[..] {
-            [] => (0..METRICS.len()).filter(|metric| self.variants.has(*metric)).collect(),
+            [] => {
+                (0..METRICS.len()).filter(|metric| self.variants.has(*metric)).filter(is_comparable).collect()
+            }
             chosen => chosen.to_vec(),
         }
     }
 
-    /// Those in which some variant differs clearly from the first.
+    /// Those in which some ranked variant differs clearly from the first.
     fn clear_metrics(&self) -> Vec<usize> {
-        let differs =
-            |metric: &usize| (1..self.variants.names.len()).any(|it| self.variants.differ(*metric, it, 0));
+        let ranked = self.variants.ranked();
+        let differs = |metric: &usize| ranked.iter().any(|it| self.variants.differ(*metric, *it, ranked[0]));
         self.metrics().into_iter().filter(differs).collect()
     }
 
     fn conclusion(&self) -> Conclusion {
-        self.variants.conclude(&self.metrics(), self.experiment.varies_load())
+        match self.experiment.is_matrix() {
+            true => self.variants.conclude_matrix(&self.metrics(), &self.experiment.axes),
+            false => self.variants.conclude(&self.metrics(), self.experiment.varies_load()),
+        }
+    }
+
+    fn differing_settings(&self) -> Vec<Setting> {
+        Setting::differing(&self.experiment.specs, &self.variants.names, &self.experiment.axes)
+    }
+
+    /// A sentence about the memory of compared engines.
+    fn memory_note(&self) -> Option<String> {
+        if !self.experiment.varies_engine() {
+            return None;
+        }
+        // Another axis may vary the memory, so an engine can have several sizes.
+        let sizes = self.experiment.specs.iter().map(|spec| (&spec.engine.name, engine_memory(spec)));
+        let mut by_engine = BTreeMap::<_, BTreeSet<_>>::new();
+        for (engine, size) in sizes {
+            by_engine.entry(engine).or_default().insert(size);
+        }
+        let text = |sizes: &BTreeSet<Option<usize>>| {
+            let size = |size: &Option<usize>| size.map_or("no limit".to_owned(), |size| bytes(size as u64));
+            Vec::from_iter(sizes.iter().map(size)).join(" or ")
+        };
+        let first = by_engine.values().next()?;
+        if by_engine.values().all(|sizes| sizes == first) {
+            return Some(format!("Each engine has {} of memory.", text(first)));
+        }
+        let each =
+            Vec::from_iter(by_engine.iter().map(|(engine, sizes)| format!("{engine} has {}", text(sizes))));
+        let has_limits = by_engine.values().flatten().all(Option::is_some);
+        let remedy = if has_limits { " Give only `engine.memory` to make it equal." } else { "" };
+        Some(format!("The engines' memory differs: {}.{remedy}", each.join(", ")))
     }
 
     /// The command line that reproduces one seed of a variant.
     fn run_line(&self, variant: usize, seed: Seed) -> String {
         let (cell, changes) = (&self.experiment.cells[variant], &self.args.changes);
-        let set = [changes.set.as_slice(), &cell.set].concat();
+        let set = [self.experiment.set.as_slice(), &cell.set].concat();
         reproduce(cell.scenario.source(), &ScenarioChanges { set, ..changes.clone() }, seed)
     }
 }
@@ -119,7 +159,7 @@ fn compare<'a>(
     let total = usize::try_from(seeds.len()).unwrap_or(usize::MAX).saturating_mul(cells.len());
     let mut curves = Vec::new();
     if args.page.is_wanted() {
-        let interval = measures::interval(cells[0].scenario.spec(seeds.get(0), args.changes.bug)?.until);
+        let interval = measures::interval(experiment.specs[0].until);
         curves.resize_with(cells.len(), || Mutex::new(Curves::new(interval)));
     }
     let progress = Mutex::new((Vec::<(usize, Result<_, ScenarioError>)>::new(), ProgressLine::new(term)));

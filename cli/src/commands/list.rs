@@ -13,16 +13,18 @@ use crate::labs::LABS;
 use crate::lessons;
 use crate::scenarios::{BUILT_IN, about};
 use crate::term::{OutputStream, Style, Terminal};
+use crate::wrap::LineFolder;
 
 /// Prints one list, or all of them under headings.
 pub(crate) fn run(args: &ListArgs, term: &Terminal) -> Exit {
+    let folder = term.folder(OutputStream::Stdout);
     let text = match args.what {
-        Some(topic) => lines(&entries(topic), ""),
+        Some(topic) => lines(&entries(topic), "", folder),
         None => {
             let section = |topic: &ListTopic| {
                 let name = topic.to_possible_value().expect("every list topic has a command-line name");
                 let heading = term.paint(OutputStream::Stdout, Style::Bold, name.get_name().to_owned());
-                format!("{heading}\n{}", lines(&entries(*topic), "  "))
+                format!("{heading}\n{}", lines(&entries(*topic), "  ", folder))
             };
             ListTopic::value_variants().iter().map(section).collect::<Vec<_>>().join("\n")
         }
@@ -68,7 +70,10 @@ fn entries(topic: ListTopic) -> Vec<(String, String)> {
     }
 }
 
-fn lines(entries: &[(String, String)], indent: &str) -> String {
+fn lines(entries: &[(String, String)], indent: &str, folder: LineFolder) -> String {
     let width = entries.iter().map(|(name, _)| name.chars().count()).max().unwrap_or(0);
-    entries.iter().map(|(name, about)| format!("{indent}{name:<width$}  {about}\n")).collect()
+    let line = |(name, about): &(String, String)| {
+        folder.line(&format!("{indent}{name:<width$}  {about}"), indent.len() + width + 2) + "\n"
+    };
+    entries.iter().map(line).collect()
 }

@@ -27,6 +27,7 @@ use crate::show;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::version::VERSION;
 use crate::views::VisualizationWriter;
+use crate::wrap::LineFolder;
 
 /// Runs all replays, even if one diverges.
 pub(crate) fn run(args: &ReplayArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -87,7 +88,7 @@ fn replay_run(
     let same = replay.is_reproduced_by(&report);
     let mut text = format!("{}\n", term.paint(out, Style::Bold, file.display()));
     text += &format!("scenario    {}, seed {}\n", report.scenario, report.seed);
-    text += &notes(replay);
+    text += &notes(replay, term.folder(out));
     let differences = guests::fingerprint_notes(replay, run.guests.as_ref(), !same);
     text.extend(differences.iter().map(|difference| format!("differs     {difference}\n")));
     let exit = if args.expect == ExpectedResult::Pass {
@@ -110,7 +111,7 @@ fn replay_run(
         Exit::Diverged
     };
     text.extend(refreshed.as_ref().map(|outcome| outcome.text.as_str()));
-    term.write(out, &(text + "\n"));
+    term.write_summary(out, &(text + "\n"));
     if let Some(timeline) = timeline {
         views.add(&chapter(file, replay, &report), timeline)?;
     }
@@ -151,11 +152,11 @@ pub(super) fn chapter(file: &Path, replay: &SavedRun, report: &Report) -> Chapte
 }
 
 /// The origin of the replay, and changes since it was saved.
-fn notes(replay: &SavedRun) -> String {
+fn notes(replay: &SavedRun, folder: LineFolder) -> String {
     let source = &replay.scenario;
     let changes =
         ScenarioChanges { set: source.set.clone(), bug: replay.spec.bugs.0, row: source.row.clone() };
-    let mut text = format!("made from   {}\n", reproduce(source, &changes, replay.spec.seed));
+    let mut text = folder.command("made from   ", &reproduce(source, &changes, replay.spec.seed));
     text.extend(
         replay
             .spec

@@ -69,7 +69,7 @@ pub(super) fn replay(
         }
         Exit::Diverged
     };
-    term.write(out, &(text + "\n"));
+    term.write_summary(out, &(text + "\n"));
     if args.view.is_wanted() {
         let (chapter, timeline) = chapter_and_timeline(file, trace)?;
         views.add(&chapter, timeline)?;

@@ -54,7 +54,7 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
                 term.json(&document);
             }
             let out = Terminal::people(args.json);
-            term.write(out, &format!("{}: {why}\n", term.paint(out, Style::Yellow, "not finished")));
+            term.write_summary(out, &format!("{}: {why}\n", term.paint(out, Style::Yellow, "not finished")));
             // Overwrite any earlier HTML report, so that the user does not mistake it for this run's report.
             let unfinished = Chapter::new(&spec.scenario, Tone::Open, format!("Not finished: {why}"));
             args.view.page.write(term, || vec![unfinished.pack(None, 1)])?;
@@ -91,9 +91,9 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
         text += &(wrapped("known       ", &one_line(&format!("{name}: {reason}"))) + "\n");
     }
     if report.verdict != Verdict::Ok {
-        text += &format!("{} {again}\n", term.paint(out, Style::Bold, "reproduce: "));
+        text += &show::reproduce_line(&again, out, term);
     }
-    term.write(out, &text);
+    term.write_summary(out, &text);
     if let Some(timeline) = timeline {
         views.add(&run_chapter(&spec, report, again), timeline)?;
     }

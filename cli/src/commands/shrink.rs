@@ -22,7 +22,7 @@ use crate::progress_line::ProgressLine;
 use crate::scenarios;
 use crate::show;
 use crate::stopwatch::Stopwatch;
-use crate::term::{OutputStream, Style, Terminal};
+use crate::term::{OutputStream, Terminal};
 use crate::text::{as_called, counted, span};
 use crate::thread_pool::ThreadPool;
 
@@ -68,7 +68,7 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
         });
         term.json(&document);
     }
-    term.write(out, &text(&shrunk, &path, watch.elapsed(), out, term));
+    term.write_summary(out, &text(&shrunk, &path, watch.elapsed(), out, term));
     show_run(&shrunk.spec, replay_line(&path, shrunk.spec.system.commands.is_some()))?;
     Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::of(&shrunk.report.verdict) })
 }
@@ -123,5 +123,5 @@ fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term
     text += &show::evidence(&shrunk.report.verdict);
     text.extend(shrunk.report.faults().map(show::fault));
     let again = replay_line(path, shrunk.spec.system.commands.is_some());
-    text + &format!("{} {again}\n", term.paint(out, Style::Bold, "reproduce: "))
+    text + &show::reproduce_line(&again, out, term)
 }

@@ -61,7 +61,7 @@ pub(super) fn run(
         keep(&run, folder).map_err(|error| Problem::Write(folder.clone(), error))?;
         text += &format!("kept        the folder of each node in {}\n", folder.display());
     }
-    term.write(OutputStream::Stdout, &text);
+    term.write_summary(OutputStream::Stdout, &text);
     if let Some(timeline) = timeline {
         views.add(&chapter(file, replay, &run.report), timeline)?;
     }

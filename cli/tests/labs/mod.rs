@@ -1,6 +1,7 @@
 //! The labs: their skeletons, their tests and the grader.
 
 use std::collections::BTreeSet;
+use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
@@ -119,6 +120,44 @@ fn lone_node_passes_only_the_tests_without_a_need_for_others() {
     assert_eq!(marks(&format!("{kv} --bin lone.py")), "pass pass fail");
     assert_eq!(marks(&format!("{kv} --bin forgetful.py")), "pass fail fail");
     assert_eq!(marks("mapreduce --bin lone.py --only one-worker --only map-tasks"), "pass fail");
+}
+
+#[test]
+fn paxos_that_miscounts_replies_fails_the_test_with_the_right_hint() {
+    let Some(dir) = crate::binaries::dir("labs-paxos", &[]) else { return };
+    for (mistake, marks) in [("old-ballots", "pass fail"), ("duplicates", "fail pass")] {
+        script(&dir, mistake, &include_str!("paxos.py").replace("\"none\"", &format!("{mistake:?}")));
+        let flags = format!("paxos --bin {mistake} --only repeated-replies --only late-replies --shrink 0");
+        assert_eq!(results(&grade(&dir, ".", &flags)), marks, "{mistake}");
+    }
+}
+
+#[test]
+fn time_limit_counts_the_cpu_time_of_the_program_and_no_waiting() {
+    let Some(dir) = crate::binaries::dir("labs-cpu", &[]) else { return };
+    let line = "grade paxos --bin node --only one-proposer --seeds 0..1 --timeout 3s";
+    let solution = include_str!("paxos.py");
+    script(
+        &dir,
+        "node",
+        &solution.replace(
+            "        key = body[\"key\"]\n        if key not",
+            "        sum(range(20_000_000))\n        key = body[\"key\"]\n        if key not",
+        ),
+    );
+    let out = dir.line(line).exits(1).out;
+    assert!(out.contains("more than 3s of CPU time"), "{out}");
+
+    // A stop of the grader stands for a machine that is busy with other work.
+    script(&dir, "node", solution);
+    let mut grader = dir.command(&Vec::from_iter(line.split(' ')));
+    let grader = grader.stdout(Stdio::piped()).spawn().expect("seedbed should start");
+    let pause = format!(
+        "for round in $(seq 20); do kill -CONT {0}; sleep 0.01; kill -STOP {0}; sleep 0.3; done; kill -CONT {0}",
+        grader.id()
+    );
+    Command::new("sh").args(["-c", &pause]).status().expect("the shell should start");
+    CommandOutput::from(grader.wait_with_output().expect("seedbed should end")).exits(0);
 }
 
 #[test]

@@ -179,13 +179,21 @@ fn bad_node_is_named_with_its_line() {
         ("#!/usr/bin/env absent", "`absent`"),
         ("#!/absent", "`/absent`"),
         ("#!/bin/sh\r", "carriage"),
-        ("", "neither"),
+        ("MZ\0", "neither"),
+        ("\u{feff}#!/bin/sh", "byte order mark"),
     ];
     for (head, expected) in heads {
         script(&dir, "bad", &format!("{head}\ncat\n"));
         let err = test(&dir, "--bin bad").exits(254).err;
         assert!(err.contains(expected), "{head}: {err}");
     }
+}
+
+#[test]
+fn script_without_a_first_line_runs_in_a_shell() {
+    let Some(dir) = dir("maelstrom-shell", &[]) else { return };
+    script(&dir, "start", "exec /usr/bin/python3 \"$(dirname \"$0\")/starter/node.py\"\n");
+    test(&dir, "-w echo --bin start --node-count 1 --time-limit 1").exits(0);
 }
 
 #[test]

@@ -168,6 +168,16 @@ macro_rules! define_wrappers {
                 each!(self, it => it.is_stable(); $($name)*)
             }
 
+            fn suspicion(&self) -> Option<std::ops::RangeInclusive<std::time::Duration>> {
+                each!(self, it => it.suspicion(); $($name)*)
+            }
+
+            fn suspecting_after(self, silence: std::time::Duration) -> Self {
+                match self {
+                    $(Self::$name(options) => Self::$name(options.suspecting_after(silence)),)*
+                }
+            }
+
             fn clock_drift_bound(&self) -> Option<u32> {
                 each!(self, it => it.clock_drift_bound(); $($name)*)
             }

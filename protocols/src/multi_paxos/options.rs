@@ -1,5 +1,6 @@
 //! Multi-Paxos options.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use contract::ProtocolOptions;
@@ -135,6 +136,14 @@ impl ProtocolOptions for Options {
         ("lease-reads", "[true]"),
         ("max-drift-ppm", "[2000, 100000]"),
     ];
+
+    fn suspicion(&self) -> Option<RangeInclusive<Duration>> {
+        Some(self.election_timeout.0..=self.election_timeout.1)
+    }
+
+    fn suspecting_after(self, silence: Duration) -> Self {
+        Self { election_timeout: (silence, silence * 2), heartbeat_interval: silence / 3, ..self }
+    }
 
     fn check(&self) -> Result<(), String> {
         self.consistent().map_err(|error| error.to_string())

@@ -1,5 +1,6 @@
 //! Raft options.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use contract::{Membership, NodeId, ProtocolOptions};
@@ -179,6 +180,14 @@ impl ProtocolOptions for Options {
 
     fn is_stable(&self) -> bool {
         self.pre_vote
+    }
+
+    fn suspicion(&self) -> Option<RangeInclusive<Duration>> {
+        Some(self.election_timeout.0..=self.election_timeout.1)
+    }
+
+    fn suspecting_after(self, silence: Duration) -> Self {
+        Self { election_timeout: (silence, silence * 2), heartbeat_interval: silence / 3, ..self }
     }
 
     fn check(&self) -> Result<(), String> {

@@ -1,5 +1,6 @@
 //! Viewstamped Replication options.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use contract::ProtocolOptions;
@@ -87,6 +88,14 @@ impl ProtocolOptions for Options {
         ("keep-entries", "[0, 1, 10]"),
         ("snapshot-entries", "[12, 40, 120]"),
     ];
+
+    fn suspicion(&self) -> Option<RangeInclusive<Duration>> {
+        Some(self.view_change_timeout.0..=self.view_change_timeout.1)
+    }
+
+    fn suspecting_after(self, silence: Duration) -> Self {
+        Self { view_change_timeout: (silence, silence * 2), heartbeat_interval: silence / 3, ..self }
+    }
 
     fn check(&self) -> Result<(), String> {
         self.consistent().map_err(|error| error.to_string())

@@ -1,5 +1,6 @@
 //! ZAB options.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use contract::ProtocolOptions;
@@ -114,6 +115,16 @@ impl ProtocolOptions for Options {
     /// A leader steps down when its counter is exhausted.
     fn is_stable(&self) -> bool {
         self.max_counter >= Self::default().max_counter
+    }
+
+    /// The limit is not random: followers that stand at once agree on the best candidate.
+    fn suspicion(&self) -> Option<RangeInclusive<Duration>> {
+        let limit = self.tick_time.saturating_mul(self.sync_limit);
+        Some(limit..=limit)
+    }
+
+    fn suspecting_after(self, silence: Duration) -> Self {
+        Self { tick_time: silence / 3, sync_limit: 3, ..self }
     }
 
     fn check(&self) -> Result<(), String> {

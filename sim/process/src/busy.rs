@@ -3,6 +3,7 @@
 //! Computing takes no simulated time, so such a loop would stretch a run over days. Like each [limit](crate::limits), this
 //! one depends on the host, and affects a run only by ending it.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 /// The CPU time that a machine may use within one window of simulated time.
@@ -11,6 +12,15 @@ const COMPUTING_MAX: Duration = Duration::from_secs(10);
 const SHORT_WINDOW_NANOS: u64 = 5_000_000;
 /// The window for work that reads and writes nothing.
 const SILENT_WINDOW_NANOS: u64 = 1_000_000_000;
+
+thread_local! {
+    static COMPUTED: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
+/// The CPU time that the guests of this thread have used so far. Each process counts in whole periods of its watchdog.
+pub fn guest_cpu_time() -> Duration {
+    COMPUTED.get()
+}
 
 #[derive(Default)]
 pub(crate) struct BusyMeter {
@@ -36,6 +46,7 @@ impl Window {
 impl BusyMeter {
     /// Counts CPU time at a moment of the machine's clock.
     pub(crate) fn add(&mut self, computed: Duration, now: u64) {
+        COMPUTED.set(COMPUTED.get() + computed);
         self.short.add(computed, now, SHORT_WINDOW_NANOS);
         self.silent.add(computed, now, SILENT_WINDOW_NANOS);
     }

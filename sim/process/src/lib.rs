@@ -58,6 +58,7 @@ mod socket;
 mod thread;
 mod trace;
 
+pub use busy::guest_cpu_time;
 pub use command::{Child, Command, Input, Linux, Output, StartError};
 pub use files::{DATA, HERE, MappedFiles, Project};
 pub use gap::Gap;

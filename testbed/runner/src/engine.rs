@@ -1,5 +1,7 @@
 //! The storage engine of a run's servers.
 
+use contract::Bugs;
+use run::spec::EngineSpec;
 use run::{Named, RunSpec};
 use sim::{DiskEntry, SimFs};
 pub(crate) use storage::any::AnyOptions;
@@ -26,7 +28,23 @@ pub type ServerEngine = storage::BoxedEngine<ServerFs>;
 ///
 /// # Panics
 /// If the spec names an unknown engine. Scenarios and replays are checked for this when they are read.
-pub(crate) fn options(RunSpec { engine, bugs, .. }: &RunSpec) -> AnyOptions {
+pub(crate) fn options(spec: &RunSpec) -> AnyOptions {
+    tuned(&spec.engine, spec.bugs)
+}
+
+/// The bytes of an engine's memtable and of its cache. `None` if its memory grows with the number of keys.
+///
+/// # Panics
+/// If the engine is unknown.
+pub fn memory(engine: &EngineSpec) -> Option<(usize, usize)> {
+    match tuned(engine, Bugs(None)) {
+        AnyOptions::Lsm(options) => Some((options.memtable_bytes, options.block_cache_bytes)),
+        AnyOptions::BTree(options) => Some((0, options.pool_bytes)),
+        AnyOptions::LogStore(_) => None,
+    }
+}
+
+fn tuned(engine: &EngineSpec, bugs: Bugs) -> AnyOptions {
     let defaults = AnyOptions::named(&engine.name);
     let defaults = defaults.unwrap_or_else(|| panic!("the engine {} is not registered", engine.name));
     let mut tuning = Tuning::default();
@@ -36,7 +54,7 @@ pub(crate) fn options(RunSpec { engine, bugs, .. }: &RunSpec) -> AnyOptions {
     tuning.cache_bytes = engine.cache_bytes;
     tuning.compression = engine.compresses.then_some(storage::lsm::Compression::Lz4);
     tuning.filter_bits = engine.filter_bits;
-    tuning.bugs = *bugs;
+    tuning.bugs = bugs;
     defaults.tuned(&tuning)
 }
 

@@ -4,159 +4,226 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::{Difference, Estimate, Outcome};
+use super::variants::Ranking;
+use super::wording::{figure, grouped, listed, range};
+use super::{Axis, Variants};
 use crate::metrics::{METRICS, Metric};
 
-/// A smaller share of the larger mean is no difference to speak of, however many seeds confirm it.
-const MARGIN: f64 = 0.1;
-/// A cluster keeps up with a load if it drops less, in percent. Operations in flight at the end count as dropped.
+/// A cluster keeps up with a load if it drops less, in percent, beyond what it drops at any load. Faults drop
+/// operations at every load, and those in flight at the end count as dropped.
 const DROPPED_MAX: f64 = 2.0;
-/// The most metrics that the sentence names.
-const NAMED_MAX: usize = 4;
-
-/// The [measured](Outcome::measured) outcomes of some variants, each with the same seeds in the same order.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Variants {
-    /// The name of each.
-    pub names: Vec<String>,
-    /// The outcomes of each.
-    pub outcomes: Vec<Vec<Outcome>>,
-}
+/// A variant that drops more, in percent, does less work than the scenario asks for.
+const OVERLOADED: f64 = 10.0;
+/// The paths whose values users want to choose between. In a matrix, the other axes are their circumstances.
+const SUBJECTS: [&str; 2] = ["cluster.protocol", "cluster.engine"];
 
 /// The result of a comparison.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Conclusion {
-    /// One sentence, with figures.
+    /// The warnings and all claims, as one text.
     pub sentence: String,
     /// For each metric with a clear difference: the variants ahead of all that the best one beats clearly.
     pub best: BTreeMap<&'static str, Vec<String>>,
     /// If the variants are rising loads: the first with which the cluster does not keep up.
     pub overload: Option<String>,
+    /// The variants with failed or empty runs. No claim includes them.
+    pub unranked: Vec<String>,
+    /// The sentences to read first: one for each of `unranked`, and then one about overloaded variants.
+    pub warnings: Vec<String>,
+    /// Sentences with figures. A matrix has them in its `groups` instead.
+    pub claims: Vec<String>,
+    /// The claims about one axis of a matrix, for each combination of the other axes.
+    pub groups: Vec<Group>,
+}
+
+/// The variants of a matrix that differ in only one axis.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Group {
+    /// The values of the other axes, as `path=value`.
+    pub set: Vec<String>,
+    /// As [`Conclusion::best`], with the values of the one axis as names.
+    pub best: BTreeMap<&'static str, Vec<String>>,
+    /// Sentences with figures.
+    pub claims: Vec<String>,
+}
+
+impl Group {
+    /// The words that introduce its claims.
+    pub fn heading(&self) -> String {
+        format!("With {}:", listed(&self.set))
+    }
+}
+
+impl Conclusion {
+    fn with_sentence(mut self) -> Self {
+        let groups = self.groups.iter().flat_map(|group| [group.heading(), group.claims.join(" ")]);
+        let own = self.warnings.iter().chain(&self.claims).cloned();
+        self.sentence = Vec::from_iter(own.chain(groups)).join(" ");
+        self
+    }
 }
 
 impl Variants {
-    /// Pairs the names with their outcomes.
-    ///
-    /// # Panics
-    /// If their numbers differ, or there are none.
-    pub fn new(names: Vec<String>, outcomes: Vec<Vec<Outcome>>) -> Self {
-        assert!(!names.is_empty() && names.len() == outcomes.len(), "each variant needs a name and outcomes");
-        Self { names, outcomes }
-    }
-
-    /// A variant's value of the metric at an index of [`METRICS`].
-    pub fn estimate(&self, metric: usize, variant: usize) -> Estimate {
-        Estimate::of(self.outcomes[variant].iter().map(|outcome| outcome.figures[metric]))
-    }
-
-    /// A variant's value minus another's.
-    pub fn difference(&self, metric: usize, variant: usize, other: usize) -> Difference {
-        Difference::of(metric, &self.outcomes[variant], &self.outcomes[other])
-    }
-
-    /// Whether the whole confidence interval of two variants' difference lies beyond a tenth of the larger mean.
-    pub fn differ(&self, metric: usize, variant: usize, other: usize) -> bool {
-        let paired = self.difference(metric, variant, other).paired;
-        let larger = self.estimate(metric, variant).mean.max(self.estimate(metric, other).mean);
-        paired.mean.abs() - paired.half_width > MARGIN * larger
-    }
-
-    /// Whether some variant has a value other than 0.
-    pub fn has(&self, metric: usize) -> bool {
-        (0..self.names.len()).any(|variant| self.estimate(metric, variant).mean > 0.0)
-    }
-
-    /// The best variants in a metric, and the others. `None` if no two differ.
-    fn ranking(&self, metric: usize) -> Option<(Vec<usize>, Vec<usize>)> {
-        let sign = if METRICS[metric].is_gain { -1.0 } else { 1.0 };
-        let cost = |variant: &usize| sign * self.estimate(metric, *variant).mean;
-        let known = (0..self.names.len()).filter(|variant| cost(variant).is_finite());
-        let best = known.clone().min_by(|one, other| cost(one).total_cmp(&cost(other)))?;
-        let clearly_worse = known.clone().filter(|variant| self.differ(metric, *variant, best));
-        // Noise can hide a variant's difference. It is still not best if its mean is as bad as a beaten one's.
-        let limit = clearly_worse.map(|variant| cost(&variant)).fold(f64::INFINITY, f64::min);
-        let (leading, beaten): (Vec<_>, Vec<_>) = known.partition(|variant| cost(variant) < limit);
-        (!beaten.is_empty()).then_some((leading, beaten))
-    }
-
-    /// The mean of one variant, or the range of the means of several.
-    fn span(&self, metric: usize, variants: &[usize]) -> String {
-        let means = variants.iter().map(|variant| self.estimate(metric, *variant).mean);
-        let [low, high] = [f64::min, f64::max].map(|pick| figure(means.clone().fold(f64::NAN, pick)));
-        if low == high { low } else { format!("{low} to {high}") }
-    }
-
     /// Concludes from the metrics at these indices. `are_loads` says that the variants are rising rates of operations.
     pub fn conclude(&self, metrics: &[usize], are_loads: bool) -> Conclusion {
+        let ranked = self.ranked();
+        let (unranked, warnings) = (0..self.names.len())
+            .filter_map(|variant| Some((self.names[variant].clone(), self.why_unranked(variant)?)))
+            .unzip();
+        let mut conclusion = Conclusion { unranked, warnings, ..Conclusion::default() };
+        if are_loads && !ranked.is_empty() {
+            let (overload, claim) = self.saturation(&ranked);
+            conclusion.overload = overload;
+            conclusion.claims = vec![claim];
+            return conclusion.with_sentence();
+        }
         let rankings =
-            Vec::from_iter(metrics.iter().filter_map(|metric| Some((*metric, self.ranking(*metric)?))));
-        let names = |variants: &[usize]| Vec::from_iter(variants.iter().map(|it| self.names[*it].clone()));
-        if are_loads {
-            let (overload, sentence) = self.saturation();
-            return Conclusion { sentence, best: BTreeMap::new(), overload };
+            Vec::from_iter(metrics.iter().filter_map(|it| Some((*it, self.ranking(*it, &ranked)?))));
+        for (metric, Ranking { best, unclear, .. }) in &rankings {
+            let leading =
+                Vec::from_iter(ranked.iter().copied().filter(|it| best.contains(it) || unclear.contains(it)));
+            conclusion.best.insert(METRICS[*metric].name, self.names_of(&leading));
         }
-        let best =
-            rankings.iter().map(|(metric, (leading, _))| (METRICS[*metric].name, names(leading))).collect();
-        let mut groups: Vec<(&[usize], Vec<String>)> = Vec::new();
-        for (metric, (leading, beaten)) in rankings.iter().take(NAMED_MAX) {
-            let Metric { name, unit, .. } = METRICS[*metric];
-            let against = format!("{} {unit}", self.span(*metric, beaten));
-            let claim = format!("{name} ({} against {})", self.span(*metric, leading), against.trim_end());
-            match groups.iter_mut().find(|(known, _)| known == leading) {
-                Some((_, claims)) => claims.push(claim),
-                None => groups.push((leading, vec![claim])),
+        conclusion.warnings.extend(self.overload_warning(&ranked));
+        conclusion.claims = match ranked[..] {
+            [] => vec!["No variant has a rank.".to_owned()],
+            [only] => vec![format!("Only {} has a rank, so there is no winner.", self.names[only])],
+            _ if self.outcomes[0].len() < 2 => {
+                vec!["One seed cannot tell a difference from noise.".to_owned()]
             }
-        }
-        let clause = |(leading, claims): &(&[usize], Vec<String>)| {
-            let verb = if leading.len() == 1 { "is" } else { "are" };
-            format!("{} {verb} best in {}", listed(&names(leading)), listed(claims))
+            _ => [self.wins(&rankings), self.ties(metrics, &rankings, &ranked)].concat(),
         };
-        let sentence = match (groups.is_empty(), self.outcomes[0].len()) {
-            (false, _) => Vec::from_iter(groups.iter().map(clause)).join("; ") + ".",
-            (true, 0 | 1) => "One seed cannot tell a difference from noise.".to_owned(),
-            (true, _) => self.small_difference(metrics),
-        };
-        Conclusion { sentence, best, overload: None }
+        conclusion.with_sentence()
     }
 
-    /// Names the first metric with a difference that is certain, although it may be below the margin.
-    fn small_difference(&self, metrics: &[usize]) -> String {
+    /// Concludes about one axis of a [matrix](super::Cell::matrix), separately for each combination of the others.
+    ///
+    /// # Panics
+    /// If the variants are not the cells of these axes.
+    pub fn conclude_matrix(&self, metrics: &[usize], axes: &[Axis]) -> Conclusion {
+        let varied = || axes.iter().enumerate().filter(|(_, axis)| axis.values.len() > 1);
+        let named = SUBJECTS.iter().find_map(|path| varied().find(|(_, axis)| axis.path == *path));
+        let subject = named.or_else(|| varied().find(|(_, axis)| !axis.is_load())).map_or(0, |(at, _)| at);
+        let mut others = axes.to_vec();
+        let names = others.remove(subject).values;
+        let group = |(cells, set): (Vec<usize>, Vec<String>)| {
+            let outcomes = cells.iter().map(|cell| self.outcomes[*cell].clone()).collect();
+            let Conclusion { best, claims, .. } = Self::new(names.clone(), outcomes).conclude(metrics, false);
+            Group { set, best, claims }
+        };
+        let groups = Axis::lines(axes, subject).into_iter().zip(Axis::combinations(&others)).map(group);
+        Conclusion { claims: Vec::new(), groups: groups.collect(), ..self.conclude(metrics, false) }
+            .with_sentence()
+    }
+
+    /// The sentence about a variant with [flawed](Self::flawed) runs.
+    fn why_unranked(&self, variant: usize) -> Option<String> {
+        let flawed = self.flawed(variant);
+        let cause = flawed.first()?.wrong.as_deref().unwrap_or("no operation is answered after the warm-up");
+        let (name, runs) = (&self.names[variant], self.outcomes[variant].len());
+        Some(format!("{name} has no rank, because {} of {runs} runs failed: {cause}.", flawed.len()))
+    }
+
+    fn names_of(&self, variants: &[usize]) -> Vec<String> {
+        variants.iter().map(|variant| self.names[*variant].clone()).collect()
+    }
+
+    /// The names with the verb that agrees, as in `a and b are`.
+    fn subject(&self, variants: &[usize], singular: &str, plural: &str) -> String {
+        format!(
+            "{} {}",
+            listed(&self.names_of(variants)),
+            if variants.len() == 1 { singular } else { plural }
+        )
+    }
+
+    fn overload_warning(&self, ranked: &[usize]) -> Option<String> {
+        let overloaded =
+            Vec::from_iter(ranked.iter().copied().filter(|it| self.mean("dropped", *it) >= OVERLOADED));
+        let completed = range(overloaded.iter().map(|variant| 100.0 - self.mean("dropped", *variant)));
+        let subject = self.subject(&overloaded, "completes", "complete");
+        (!overloaded.is_empty()).then(|| {
+            format!(
+                "{subject} only {completed} % of the offered operations. The costs are those of that smaller load, \
+                 and response times may grow with the length of the run."
+            )
+        })
+    }
+
+    /// One sentence for each set of winners.
+    fn wins(&self, rankings: &[(usize, Ranking)]) -> Vec<String> {
+        let win = |metric: usize, Ranking { best, unclear, beaten }: &Ranking| {
+            let Metric { name, unit, .. } = METRICS[metric];
+            let means = |variants: &[usize]| range(variants.iter().map(|it| self.estimate(metric, *it).mean));
+            let figures = format!("{} against {} {unit}", means(best), means(beaten));
+            let doubt = match unclear.is_empty() {
+                true => String::new(),
+                false => format!("; {} not clearly worse", self.subject(unclear, "is", "are")),
+            };
+            format!("{name} ({}{doubt})", figures.trim_end())
+        };
+        let by_winners = grouped(rankings.iter().map(|(metric, it)| (&it.best, win(*metric, it))));
+        let sentence = |(best, wins): (&Vec<usize>, Vec<String>)| {
+            format!("{} best in {}.", self.subject(best, "is", "are"), listed(&wins))
+        };
+        by_winners.into_iter().map(sentence).collect()
+    }
+
+    /// The sentences about the metrics without a winner.
+    fn ties(&self, metrics: &[usize], rankings: &[(usize, Ranking)], ranked: &[usize]) -> Vec<String> {
+        let has_winner = |metric: &usize| rankings.iter().any(|(won, _)| won == metric);
+        let is_noisy = |metric: &usize| {
+            ranked.iter().any(|one| ranked.iter().any(|other| self.lie_apart(*metric, *one, *other)))
+        };
+        let (noisy, close): (Vec<usize>, Vec<usize>) =
+            metrics.iter().filter(|metric| !has_winner(metric)).partition(|metric| is_noisy(metric));
+        let mut sentences = Vec::new();
+        if rankings.is_empty() {
+            let small = self.small_difference(&close, ranked).unwrap_or_default();
+            sentences.push(format!("No variant is clearly better by a tenth{small}."));
+        }
+        if !noisy.is_empty() {
+            let names = Vec::from_iter(noisy.iter().map(|metric| METRICS[*metric].name.to_owned()));
+            sentences.push(format!("More seeds are needed to tell who is best in {}.", listed(&names)));
+        }
+        sentences
+    }
+
+    /// Names the first difference that is certain, although it lies below the margin.
+    fn small_difference(&self, metrics: &[usize], ranked: &[usize]) -> Option<String> {
+        let (base, others) = ranked.split_first()?;
         let certain = |(metric, variant): (usize, usize)| {
-            let paired = self.difference(metric, variant, 0).paired;
-            let percent = 100.0 * paired.mean / self.estimate(metric, 0).mean;
-            (paired.is_significant() && percent.abs() >= 1.0).then(|| {
-                let (name, base) = (&self.names[variant], &self.names[0]);
-                let way = if percent < 0.0 { "below" } else { "above" };
-                format!(
-                    ", but the {} of {name} is {:.0} % {way} that of {base}",
-                    METRICS[metric].name,
-                    percent.abs()
-                )
+            let paired = self.difference(metric, variant, *base).paired;
+            let percent = 100.0 * paired.mean.abs() / self.estimate(metric, *base).mean;
+            let Metric { name: metric, floor, .. } = METRICS[metric];
+            (paired.is_significant() && percent >= 1.0 && paired.mean.abs() > floor).then(|| {
+                let (name, base) = (&self.names[variant], &self.names[*base]);
+                let way = if paired.mean < 0.0 { "below" } else { "above" };
+                format!(", but the {metric} of {name} is {percent:.0} % {way} that of {base}")
             })
         };
-        let mut pairs =
-            metrics.iter().flat_map(|metric| (1..self.names.len()).map(|variant| (*metric, variant)));
-        format!("No variant is clearly better by a tenth{}.", pairs.find_map(certain).unwrap_or_default())
+        metrics.iter().flat_map(|metric| others.iter().map(|variant| (*metric, *variant))).find_map(certain)
     }
 
-    fn saturation(&self) -> (Option<String>, String) {
-        let mean = |name: &str, variant| {
-            self.estimate(Metric::index(name).expect("the metric should be in the table"), variant).mean
+    /// The first rate that is too much, and a sentence about it. `rates` is not empty.
+    fn saturation(&self, rates: &[usize]) -> (Option<String>, String) {
+        let least = rates.iter().map(|rate| self.mean("dropped", *rate)).fold(f64::INFINITY, f64::min);
+        let limit = (least + DROPPED_MAX).min(OVERLOADED);
+        let Some(first) = rates.iter().position(|rate| self.mean("dropped", *rate) >= limit) else {
+            let highest = &self.names[rates[rates.len() - 1]];
+            return (None, format!("The cluster keeps up with each rate up to {highest}."));
         };
-        let Some(first) = (0..self.names.len()).find(|variant| mean("dropped", *variant) >= DROPPED_MAX)
-        else {
-            return (None, "The cluster keeps up with every rate.".to_owned());
-        };
-        let (rate, p99) = (&self.names[first], |variant| figure(mean("response p99", variant)));
-        let completed = figure(mean("throughput", first));
+        let (rate, p99) =
+            (&self.names[rates[first]], |at: usize| figure(self.mean("response p99", rates[at])));
+        let completed = figure(self.mean("throughput", rates[first]));
         let sentence = match first.checked_sub(1) {
-            None => format!("Already a rate of {rate} is too much: the cluster completes {completed} op/s."),
+            None => format!("Already at a rate of {rate}, the cluster completes only {completed} op/s."),
             Some(last) => format!(
                 "The cluster keeps up with a rate of {}, but at {rate} it completes {completed} op/s, and the p99 of the \
                  response time goes from {} to {} ms.",
-                self.names[last],
+                self.names[rates[last]],
                 p99(last),
                 p99(first)
             ),
@@ -165,65 +232,124 @@ impl Variants {
     }
 }
 
-/// At least three significant digits, in groups of three.
-fn figure(number: f64) -> String {
-    let decimals = [100.0, 10.0, 1.0].iter().filter(|least| number < **least).count();
-    let mut text = format!("{number:.decimals$}");
-    if number >= 999.5 {
-        (1..text.len()).rev().skip(2).step_by(3).for_each(|at| text.insert(at, ' '));
-    }
-    text
-}
-
-/// `a`, `a and b`, `a, b and c`.
-fn listed(items: &[String]) -> String {
-    match items {
-        [most @ .., last] if !most.is_empty() => format!("{} and {last}", most.join(", ")),
-        _ => items.concat(),
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use contract::Seed;
 
     use super::*;
+    use crate::compare::Outcome;
 
-    /// Each variant has the given values in every metric.
+    const THROUGHPUT: usize = 0;
+    const RESPONSE: usize = 1;
+    const DROPPED: usize = 3;
+
+    /// Each variant has the given values in every metric, but drops nothing.
     fn variants(values: &[(&str, [f64; 3])]) -> Variants {
-        let outcome =
-            |(seed, value)| Outcome { seed: Seed(seed), figures: vec![value; METRICS.len()], wrong: None };
+        let outcome = |(seed, value)| {
+            let mut figures = vec![value; METRICS.len()];
+            figures[DROPPED] = 0.0;
+            Outcome { seed: Seed(seed), figures, wrong: None }
+        };
         let outcomes = values.iter().map(|(_, values)| (0..).zip(*values).map(outcome).collect());
         Variants::new(values.iter().map(|(name, _)| (*name).to_owned()).collect(), outcomes.collect())
     }
 
+    fn dropping(percents: &[(&str, f64)]) -> Variants {
+        let mut all = variants(&Vec::from_iter(percents.iter().map(|(name, _)| (*name, [5.0; 3]))));
+        for (outcomes, (_, percent)) in all.outcomes.iter_mut().zip(percents) {
+            outcomes.iter_mut().for_each(|outcome| outcome.figures[DROPPED] = *percent);
+        }
+        all
+    }
+
     #[test]
     fn conclusion_names_only_differences_that_are_certain_and_large() {
-        let sentence = |values| variants(values).conclude(&[0, 1], false).sentence;
+        let claims = |values| variants(values).conclude(&[THROUGHPUT, RESPONSE], false).claims;
         assert_eq!(
-            sentence(&[("a", [10.0, 11.0, 12.0]), ("b", [20.0, 21.0, 22.0]), ("c", [10.5, 11.5, 12.5])]),
-            "b is best in throughput (21.0 against 11.0 to 11.5 op/s); a and c are best in response p50 (11.0 to 11.5 against 21.0 ms)."
+            claims(&[("a", [10.0, 11.0, 12.0]), ("b", [20.0, 21.0, 22.0]), ("c", [10.5, 11.5, 12.5])]),
+            [
+                "b is best in throughput (21.0 against 11.0 to 11.5 op/s).",
+                "a and c are best in response p50 (11.0 to 11.5 against 21.0 ms)."
+            ]
         );
-        let (noisy, small) =
-            ([("a", [1.0, 9.0, 5.0]), ("b", [20.0, 2.0, 9.0])], [("a", [50.0; 3]), ("b", [51.0; 3])]);
-        assert_eq!(sentence(&noisy), "No variant is clearly better by a tenth.");
         assert_eq!(
-            sentence(&small),
-            "No variant is clearly better by a tenth, but the throughput of b is 2 % above that of a."
+            claims(&[("a", [1.0, 9.0, 5.0]), ("b", [20.0, 2.0, 9.0])]),
+            [
+                "No variant is clearly better by a tenth.",
+                "More seeds are needed to tell who is best in throughput and response p50."
+            ]
         );
-        assert_eq!([1.5, 999.0, 1234.0, 1_234_567.0].map(figure), ["1.50", "999", "1 234", "1 234 567"]);
+        assert_eq!(
+            claims(&[("a", [50.0; 3]), ("b", [51.0; 3])]),
+            ["No variant is clearly better by a tenth, but the throughput of b is 2 % above that of a."]
+        );
     }
 
     #[test]
-    fn noisy_variant_behind_a_beaten_one_is_not_best() {
-        let all = variants(&[("fast", [1.0; 3]), ("slow", [5.0; 3]), ("noisy", [2.0, 9.0, 250.0])]);
-        assert_eq!(all.conclude(&[1], false).best["response p50"], ["fast"]);
+    fn conclusion_names_every_win() {
+        let metrics = Vec::from_iter((0..METRICS.len()).filter(|metric| *metric != DROPPED));
+        let sentence = variants(&[("a", [100.0; 3]), ("b", [200.0; 3])]).conclude(&metrics, false).sentence;
+        assert_eq!(metrics.iter().find(|metric| !sentence.contains(METRICS[**metric].name)), None);
     }
 
     #[test]
-    fn overload_is_the_first_rate_that_drops_operations() {
-        let loads = variants(&[("10", [0.0; 3]), ("20", [1.0; 3]), ("40", [30.0; 3]), ("80", [60.0; 3])]);
-        assert_eq!(loads.conclude(&[], true).overload.as_deref(), Some("40"));
-        assert_eq!(variants(&[("10", [0.0; 3])]).conclude(&[], true).overload, None);
+    fn noisy_variant_is_not_called_best() {
+        let with = |noisy| variants(&[("fast", [1.0; 3]), ("slow", [5.0; 3]), ("noisy", noisy)]);
+        assert_eq!(with([2.0, 9.0, 250.0]).conclude(&[RESPONSE], false).best["response p50"], ["fast"]);
+        assert_eq!(
+            with([1.0, 1.0, 7.0]).conclude(&[RESPONSE], false).sentence,
+            "fast is best in response p50 (1.00 against 5.00 ms; noisy is not clearly worse)."
+        );
+    }
+
+    #[test]
+    fn tiny_values_have_no_winner() {
+        assert_eq!(dropping(&[("a", 0.01), ("b", 0.2)]).conclude(&[DROPPED], false).best, BTreeMap::new());
+    }
+
+    #[test]
+    fn variant_with_a_failed_or_empty_run_has_no_rank_and_comes_first() {
+        let mut all = variants(&[
+            ("ok", [5.0; 3]),
+            ("failed", [1.0; 3]),
+            ("empty", [1.0, 0.0, 1.0]),
+            ("slow", [9.0; 3]),
+        ]);
+        all.outcomes[1][2].wrong = Some("liveness".to_owned());
+        assert_eq!(
+            all.conclude(&[RESPONSE], false).sentence,
+            "failed has no rank, because 1 of 3 runs failed: liveness. \
+             empty has no rank, because 1 of 3 runs failed: no operation is answered after the warm-up. \
+             ok is best in response p50 (5.00 against 9.00 ms)."
+        );
+    }
+
+    #[test]
+    fn overloaded_variant_gets_a_warning() {
+        let warnings = dropping(&[("a", 1.0), ("b", 60.0)]).conclude(&[RESPONSE], false).warnings;
+        assert!(matches!(&warnings[..], [it] if it.starts_with("b completes only 40.0 %")), "{warnings:?}");
+    }
+
+    #[test]
+    fn matrix_names_the_best_engine_on_each_disk() {
+        let axis = |path: &str, values: [&str; 2]| Axis {
+            path: path.to_owned(),
+            values: values.map(str::to_owned).into(),
+        };
+        let axes = [axis("disk.profile", ["nvme", "hdd"]), axis("cluster.engine", ["lsm", "btree"])];
+        let all = variants(&[("1", [1.0; 3]), ("2", [2.0; 3]), ("3", [9.0; 3]), ("4", [7.0; 3])]);
+        assert_eq!(
+            all.conclude_matrix(&[RESPONSE], &axes).sentence,
+            "With disk.profile=nvme: lsm is best in response p50 (1.00 against 2.00 ms). \
+             With disk.profile=hdd: btree is best in response p50 (7.00 against 9.00 ms)."
+        );
+    }
+
+    #[test]
+    fn overload_is_the_first_rate_that_drops_more_than_the_faults_do() {
+        let overload = |percents| dropping(percents).conclude(&[], true).overload;
+        assert_eq!(overload(&[("10", 0.0), ("20", 1.0), ("40", 3.0), ("80", 60.0)]).as_deref(), Some("40"));
+        assert_eq!(overload(&[("10", 3.0), ("20", 4.0)]), None);
+        assert_eq!(overload(&[("10", 30.0), ("20", 31.0)]).as_deref(), Some("10"));
     }
 }

@@ -11,12 +11,17 @@
 //! changes no digest. A [metric](crate::metrics) adds a unit and a direction.
 
 mod conclusion;
+mod settings;
+mod variants;
+mod wording;
 
 use contract::Seed;
 use run::RunResult;
 use serde::Serialize;
 
-pub use self::conclusion::{Conclusion, Variants};
+pub use self::conclusion::{Conclusion, Group};
+pub use self::settings::{Setting, engine_memory};
+pub use self::variants::Variants;
 use crate::metrics::METRICS;
 use crate::report::{Report, TransactionCounts, Verdict};
 use crate::scenario::{Scenario, ScenarioError};
@@ -28,6 +33,34 @@ pub struct Axis {
     pub path: String,
     /// Its values.
     pub values: Vec<String>,
+}
+
+impl Axis {
+    /// Whether it varies the rate of a workload.
+    pub fn is_load(&self) -> bool {
+        self.path.starts_with("workload.") && self.path.ends_with(".rate")
+    }
+
+    /// Every combination of values as `path=value`, the last axis fastest.
+    fn combinations(axes: &[Self]) -> Vec<Vec<String>> {
+        let mut sets: Vec<Vec<String>> = vec![Vec::new()];
+        for axis in axes {
+            let longer = sets.iter().flat_map(|set| {
+                axis.values.iter().map(|value| [&set[..], &[format!("{}={value}", axis.path)]].concat())
+            });
+            sets = longer.collect();
+        }
+        sets
+    }
+
+    /// The cells of a [matrix](Cell::matrix) that differ only in the axis at `varied`: one list of indices for each
+    /// combination of the other axes.
+    fn lines(axes: &[Self], varied: usize) -> Vec<Vec<usize>> {
+        let cells = |axes: &[Self]| axes.iter().map(|axis| axis.values.len()).product::<usize>();
+        let (step, length) = (cells(&axes[varied + 1..]), axes[varied].values.len());
+        let firsts = (0..cells(axes)).filter(|cell| (cell / step).is_multiple_of(length));
+        firsts.map(|first| (0..length).map(|value| first + value * step).collect()).collect()
+    }
 }
 
 /// One variant of a scenario.
@@ -48,18 +81,7 @@ impl Cell {
         axes: &[Axis],
         load: impl Fn(&[String]) -> Result<Scenario, ScenarioError>,
     ) -> Result<Vec<Self>, ScenarioError> {
-        let mut sets: Vec<Vec<String>> = vec![Vec::new()];
-        for axis in axes {
-            let longer = sets.iter().flat_map(|set| {
-                axis.values.iter().map(|value| {
-                    let mut set = set.clone();
-                    set.push(format!("{}={value}", axis.path));
-                    set
-                })
-            });
-            sets = longer.collect();
-        }
-        sets.into_iter().map(|set| Ok(Self { scenario: load(&set)?, set })).collect()
+        Axis::combinations(axes).into_iter().map(|set| Ok(Self { scenario: load(&set)?, set })).collect()
     }
 
     /// The values alone, as in `raft lsm`. Without values it is the name of the row.
@@ -146,8 +168,9 @@ impl Outcome {
 
     /// The outcome of a run after its warm-up.
     pub fn measured(RunResult { report, measurements, .. }: &RunResult) -> Self {
-        let overrun =
-            measurements.includes_preload().then(|| "a preload that outlasts the warm-up".to_owned());
+        let overrun = measurements
+            .includes_preload()
+            .then(|| "the preload outlasts the warm-up, so lengthen `preload`".to_owned());
         let figures = METRICS.iter().map(|metric| metric.of(measurements)).collect();
         Self { seed: report.seed, figures, wrong: Self::of(report).wrong.or(overrun) }
     }

@@ -5,6 +5,7 @@
 
 pub(crate) mod branch;
 mod checks;
+mod engine;
 mod maelstrom;
 pub(crate) mod schedule;
 mod workloads;
@@ -32,7 +33,7 @@ use crate::scenario::scalar::{Proportion, RandomizableField};
 use crate::scenario::sections::Cluster;
 use crate::scenario::sql::{self, Isolation};
 use crate::scenario::{Scenario, ScenarioError};
-use crate::spec::{EngineSpec, RunSpec, SystemSpec};
+use crate::spec::{RunSpec, SystemSpec};
 
 const PURPOSE: Purpose = Purpose::new("plan");
 
@@ -86,6 +87,7 @@ impl Scenario {
         {
             system.service = ServiceKind::Multi;
         }
+        self.set_suspicion(&mut system, choices);
         registry::check_system(&system, Some(voters))
             .map_err(|message| self.error_at(&cluster.options.0.span, &message))?;
         self.vary(&mut system, voters, choices);
@@ -234,33 +236,16 @@ impl Scenario {
         }
     }
 
-    fn engine(&self, choices: RandomStreams) -> EngineSpec {
-        let given = &self.file.engine;
-        let sizes = [
-            ("engine.page", &given.page),
-            ("engine.level", &given.level),
-            ("engine.cache", &given.cache),
-            ("engine.journal", &given.journal),
-            ("engine.chunk", &given.chunk),
-        ];
-        let memtable = choices.make("engine.memtable", &given.memtable.value).0;
-        let memtable =
-            usize::try_from(memtable).expect("the size of a memtable is limited, so it fits in usize");
-        let mut engine =
-            EngineSpec::new(choices.make("cluster.engine", &self.file.cluster.engine).text, memtable);
-        [
-            engine.page_bytes,
-            engine.level_bytes,
-            engine.cache_bytes,
-            engine.journal_bytes,
-            engine.chunk_bytes,
-        ] = sizes.map(|(path, size)| Some(choices.make(path, &size.as_ref()?.value).0 as usize));
-        engine.flush_every =
-            given.flush_every.as_ref().map(|it| choices.make("engine.flush-every", &it.value) as usize);
-        engine.compresses = choices.make("engine.compression", &given.compression).text == "lz4";
-        engine.filter_bits =
-            given.filter_bits.as_ref().map(|it| choices.make("engine.filter-bits", &it.value) as usize);
-        engine
+    /// Adds the options that stand for `cluster.suspect-after`, unless the scenario sets them.
+    fn set_suspicion(&self, system: &mut SystemSpec, choices: RandomStreams) {
+        let Some(given) = &self.file.cluster.suspect_after else { return };
+        let protocol = registry::find(&system.name).expect("the protocol name was validated during parsing");
+        let silence = choices.make("cluster.suspect-after", &given.value);
+        for (name, value) in (protocol.options.suspecting_after)(silence) {
+            if system.options.get(&name).is_none() {
+                system.options[name] = value;
+            }
+        }
     }
 
     fn machine(&self, choices: RandomStreams) -> Option<Machine> {

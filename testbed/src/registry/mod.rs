@@ -16,12 +16,14 @@ use run::{RunContext, RunResult, RunSpec};
 
 pub use self::names::{HISTORY_CHECKS, MONITORS, WORKLOADS};
 pub(crate) use self::names::{STABILITY, is_default_monitor};
+use self::options::OptionReader;
 #[cfg(feature = "built-in")]
 pub use self::protocols::{ENGINES, PROTOCOLS, protocol};
 pub use crate::compat::{by_name, run_plan as run, run_within};
 pub use run::Named;
 
 mod names;
+mod options;
 #[cfg(feature = "built-in")]
 mod protocols;
 
@@ -31,6 +33,15 @@ pub const PROTOCOLS: &[Protocol] = &[];
 /// The storage engines. There are none without the feature `built-in`.
 #[cfg(not(feature = "built-in"))]
 pub const ENGINES: &[Named] = &[];
+
+#[cfg(feature = "built-in")]
+pub(crate) use runner::engine::memory as engine_memory;
+
+/// The bytes of an engine's memtable and of its cache. There are no engines without the feature `built-in`.
+#[cfg(not(feature = "built-in"))]
+pub(crate) fn engine_memory(_: &run::spec::EngineSpec) -> Option<(usize, usize)> {
+    None
+}
 
 /// A replication protocol and its properties.
 #[derive(Clone, Copy, Debug)]
@@ -45,6 +56,7 @@ pub struct Protocol {
     pub failures: FailureModel,
     /// The values from which swarms draw its options: see [`contract::ProtocolOptions::RANGES`].
     pub ranges: &'static [(&'static str, &'static str)],
+    pub(crate) options: OptionReader,
     launcher: RunLauncher,
     /// `None` if the system cannot be explored.
     #[cfg(feature = "explore")]
@@ -166,6 +178,7 @@ const fn entry(named: Named, launcher: RunLauncher) -> Protocol {
         replicates: false,
         failures: FailureModel::MINORITY,
         ranges: &[],
+        options: OptionReader::OPAQUE,
         launcher,
         #[cfg(feature = "explore")]
         explore: None,

@@ -1,10 +1,13 @@
 //! Registry entries for protocols, which run on the built-in cluster.
 
+use std::time::Duration;
+
 use contract::{Answers, ProtocolOptions, Replica};
 use protocols::any::BuiltIn;
 use run::Named;
 use runner::cluster;
 
+use super::options::{OptionReader, OptionTable};
 use super::{CheckFn, Protocol, RunFn, system};
 
 pub use runner::engine::ENGINES;
@@ -55,8 +58,29 @@ const fn describe<R: Replica>(about: &'static str, run: RunFn) -> Protocol {
         replicates: matches!(R::ANSWERS, Answers::Service),
         failures: R::FAILURES,
         ranges: R::Options::RANGES,
+        options: OptionReader {
+            completed: |given| table(checked_options::<R>(given)),
+            suspicion: |given| checked_options::<R>(given).suspicion(),
+            suspecting_after: suspecting_after::<R>,
+        },
         ..system(Named { name: R::NAME, about }, run, check)
     }
+}
+
+fn table(options: impl ProtocolOptions) -> OptionTable {
+    match serde_json::to_value(options) {
+        Ok(serde_json::Value::Object(table)) => table,
+        _ => OptionTable::new(),
+    }
+}
+
+fn suspecting_after<R: Replica>(silence: Duration) -> OptionTable {
+    let options_for = |silence| table(R::Options::default().suspecting_after(silence));
+    let (defaults, slower) = (table(R::Options::default()), options_for(silence * 2));
+    let mut options = options_for(silence);
+    // An option that depends on the time may equal its default. It is set all the same, so that no swarm draws it.
+    options.retain(|name, value| defaults.get(name) != Some(value) || slower.get(name) != Some(value));
+    options
 }
 
 fn checked_options<R: Replica>(options: &serde_json::Value) -> R::Options {

@@ -12,7 +12,7 @@ use super::diagnostic::ProblemList;
 use super::fault::{self, FaultSpec, SwarmSpec};
 use super::latency::Latency;
 use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
-use super::sections::{Cluster, Disk, File, Workload};
+use super::sections::{Cluster, Disk, Engine, File, Workload};
 use super::{maelstrom, sql};
 use crate::Recorded;
 use crate::limits::{self, RunSize};
@@ -59,35 +59,12 @@ pub(super) fn check(
     check_service(file, problems);
     at_least(&file.cluster.nodes, 1, "a cluster has at least one node", problems);
     at_least(&file.cluster.clients, 1, "a run needs at least one client", problems);
-    at_least(&file.engine.memtable, ByteSize(1024), "a memtable holds at least 1KiB", problems);
-    for size in [&file.engine.level, &file.engine.cache, &file.engine.chunk].into_iter().flatten() {
-        let least = EngineSpec::SMALLEST;
-        at_least(size, ByteSize(least as u64), &format!("this size is at least {least}B"), problems);
-    }
-    if let Some(entries) = &file.engine.flush_every {
-        at_least(entries, 1, "a flush follows at least one entry", problems);
-    }
-    if let Some(journal) = &file.engine.journal {
-        let [least, most] =
-            [EngineSpec::JOURNALS.start(), EngineSpec::JOURNALS.end()].map(|it| ByteSize(*it as u64));
-        within(journal, least..=most, "a journal's segment has 1KiB to 64MiB", problems);
-    }
-    if let Some(bits) = &file.engine.filter_bits {
-        within(
-            bits,
-            0..=EngineSpec::FILTER_BITS_MAX as u32,
-            "a Bloom filter has at most 43 bits per key",
-            problems,
-        );
-    }
+    check_suspicion(&file.cluster, problems);
+    check_engine(&file.engine, problems);
     check_page_cache(&file.disk, problems);
     check_phases(file, problems);
     super::comparison::check(&file.compare, problems);
     check_machine(file, problems);
-    if let Some(page) = file.engine.page.as_ref().filter(|page| !is_power_of_two(page, EngineSpec::PAGES)) {
-        let help = "for example \"4KiB\", or { one_of = [\"512B\", \"4KiB\"] }";
-        problems.add_with_help::<()>(page.span.clone(), "a page is a power of two from 512B to 32KiB", help);
-    }
     if let Some(unit) = file.disk.torn_unit.as_ref().filter(|unit| !is_power_of_two(unit, 1..=4096)) {
         let help = "for example \"512B\", or { one_of = [\"1B\", \"512B\", \"4KiB\"] }";
         problems.add_with_help::<()>(
@@ -168,6 +145,44 @@ pub(super) fn check(
     };
     let swarm = file.swarm.as_ref().and_then(|swarm| fault::check_swarm(swarm, bounds, problems));
     (fault::check(&file.faults, bounds, problems), swarm)
+}
+
+fn check_suspicion(cluster: &Cluster, problems: &mut ProblemList) {
+    let Some(given) = &cluster.suspect_after else { return };
+    within(given, Duration::from_millis(3)..=Duration::from_secs(3600), "give 3ms to 1h", problems);
+    if registry::is_program(cluster.protocol.text) {
+        let help = "leave it out, and set the program's own timeout";
+        problems.add_with_help::<()>(given.span.clone(), "only protocols take `suspect-after`", help);
+    }
+}
+
+fn check_engine(engine: &Engine, problems: &mut ProblemList) {
+    if let Some(memory) = &engine.memory {
+        at_least(memory, ByteSize(2048), "an engine needs at least 2KiB", problems);
+    }
+    if let Some(memtable) = &engine.memtable {
+        at_least(memtable, ByteSize(1024), "a memtable holds at least 1KiB", problems);
+    }
+    for size in [&engine.level, &engine.cache, &engine.chunk].into_iter().flatten() {
+        let least = EngineSpec::SMALLEST;
+        at_least(size, ByteSize(least as u64), &format!("this size is at least {least}B"), problems);
+    }
+    if let Some(entries) = &engine.flush_every {
+        at_least(entries, 1, "a flush follows at least one entry", problems);
+    }
+    if let Some(journal) = &engine.journal {
+        let [least, most] =
+            [EngineSpec::JOURNALS.start(), EngineSpec::JOURNALS.end()].map(|it| ByteSize(*it as u64));
+        within(journal, least..=most, "a journal's segment has 1KiB to 64MiB", problems);
+    }
+    if let Some(bits) = &engine.filter_bits {
+        let allowed = 0..=EngineSpec::FILTER_BITS_MAX as u32;
+        within(bits, allowed, "a Bloom filter has at most 43 bits per key", problems);
+    }
+    if let Some(page) = engine.page.as_ref().filter(|page| !is_power_of_two(page, EngineSpec::PAGES)) {
+        let help = "for example \"4KiB\", or { one_of = [\"512B\", \"4KiB\"] }";
+        problems.add_with_help::<()>(page.span.clone(), "a page is a power of two from 512B to 32KiB", help);
+    }
 }
 
 fn check_service(file: &File, problems: &mut ProblemList) {

@@ -2,7 +2,7 @@
 
 use super::Scenario;
 use super::diagnostic::ProblemList;
-use super::sections::Compare;
+use super::sections::{Compare, Engine};
 
 /// The defaults of `seedbed compare` for a scenario.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -14,6 +14,8 @@ pub struct ComparisonPlan {
     pub metrics: Vec<&'static str>,
     /// How many seeds to run.
     pub seeds: u32,
+    /// Whether the scenario says how much memory its engine has.
+    pub has_engine_memory: bool,
 }
 
 impl Scenario {
@@ -21,10 +23,12 @@ impl Scenario {
     pub fn comparison(&self) -> ComparisonPlan {
         let Compare { vary, values, metrics, seeds } = &self.file.compare;
         let values = || values.iter().map(|it| it.value.clone()).collect();
+        let Engine { memory, memtable, cache, .. } = &self.file.engine;
         ComparisonPlan {
             vary: vary.as_ref().map(|path| (path.value.clone(), values())),
             metrics: metrics.iter().map(|metric| metric.text).collect(),
             seeds: seeds.value,
+            has_engine_memory: memory.is_some() || memtable.is_some() || cache.is_some(),
         }
     }
 }

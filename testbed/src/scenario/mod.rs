@@ -66,6 +66,7 @@ use crate::limits::{LIMITS, Limit, check_nesting};
 use crate::registry;
 
 pub use comparison::ComparisonPlan;
+pub(crate) use decode::WithSpan;
 pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
 pub use fault::keys;
 pub use known::KnownFinding;

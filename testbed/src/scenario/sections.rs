@@ -137,6 +137,9 @@ section! {
         "engine" engine: RandomizableField<ValidatedName<Engines>> = DEFAULT_ENGINE,
         /// Options for the protocol. With a command, each is a placeholder.
         "options" options: ProtocolOptions = "{}",
+        /// The shortest silence after which a follower suspects its leader, from 3ms to 1h. Each protocol maps it to its
+        /// own options, unless `options` sets those. By default each has its own time.
+        "suspect-after" suspect_after: Option<WithSpan<RandomizableField<Duration>>>,
         /// The key-value service: `kv`, or `multi` as on real servers. The default is `kv`.
         "service" service: Option<WithSpan<RandomizableField<ValidatedName<Services>>>>,
         /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` for commands and on tokio.
@@ -163,9 +166,12 @@ section! {
 
     /// Storage engine settings.
     Engine {
+        /// Memory for the memtable and the cache together, at least 2KiB. It sets `memtable` to half of it, and gives the
+        /// cache all that the memtable does not take. Those two keys override it.
+        "memory" memory: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Memtable size that triggers a flush. For a B-tree it is the log size, at least 16 pages. For a log-structured
-        /// store it is the segment size.
-        "memtable" memtable: WithSpan<RandomizableField<ByteSize>> = "64KiB",
+        /// store it is the segment size. The default is 64KiB.
+        "memtable" memtable: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Size of a B-tree page or an LSM block. It is a power of two from 512B to 32KiB. The default is 4KiB.
         "page" page: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Size of an LSM tree's base level. That is the first below level 0. The default is 8MiB.

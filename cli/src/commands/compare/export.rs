@@ -23,6 +23,7 @@ pub(super) fn document(comparison: &Comparison<'_>) -> Value {
     json!({
         "scenario": comparison.args.scenario, "interrupted": comparison.interrupted,
         "cells": Vec::from_iter(cells), "conclusion": comparison.conclusion(),
+        "set": comparison.experiment.set, "settings": comparison.differing_settings(),
     })
 }
 

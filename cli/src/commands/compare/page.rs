@@ -25,13 +25,15 @@ pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
     let varied = Vec::from_iter(experiment.axes.iter().map(|axis| axis.path.as_str())).join(" and ");
     let varied = if varied.is_empty() { "row" } else { &varied };
     let mut chapter = Chapter::new(format!("{} by {varied}", comparison.name()), tone, verdict);
-    (chapter.reason, chapter.reproduce) = (comparison.conclusion().sentence, as_called());
+    chapter.reason = comparison.conclusion().sentence;
+    chapter.reproduce = as_called();
     chapter.facts = vec![
         ("Variants", count(variants.names.len() as u64)),
         ("Seeds", count(variants.outcomes[0].len() as u64)),
         ("Took", span(*took)),
     ];
     chapter.facts.extend(planted(args.changes.bug));
+    chapter.facts.extend(comparison.memory_note().map(|note| ("Memory", note)));
     let wrong = (0..variants.names.len()).filter_map(|variant| {
         let first = variants.outcomes[variant].iter().find(|outcome| outcome.wrong.is_some())?;
         Some([
@@ -41,6 +43,11 @@ pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
         ])
     });
     chapter.table("Findings", ["Variant", "First finding", "Reproduce"], wrong);
+    let settings = comparison.differing_settings();
+    let values = settings.iter().flat_map(|setting| {
+        setting.values.iter().map(|(value, names)| [setting.path.clone(), names.join(", "), value.clone()])
+    });
+    chapter.table("Further settings that differ", ["Setting", "Variants", "Value"], values);
 
     let plotted = comparison.clear_metrics().into_iter().take(PLOTS_MAX);
     if let Some((numbers, unit)) = experiment.numbers() {
@@ -55,8 +62,14 @@ pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
         let about = "The mean after the warm-up, with its 95 % confidence interval.";
         chapter.plots("Clear differences", about, plotted.map(|metric| marks(variants, metric)).collect());
     }
-    let difference = format!("Clear difference from {}", variants.names[0]);
-    chapter.table("All metrics", ["Metric", "Variant", "Mean", &difference], all_metrics(comparison));
+    if let Some(base) = variants.ranked().first() {
+        let difference = format!("Clear difference from {}", variants.names[*base]);
+        chapter.table(
+            "All metrics",
+            ["Metric", "Variant", "Mean", &difference],
+            all_metrics(variants, *base),
+        );
+    }
     chapter.plots(
         "Latency",
         "The service time of all answered operations, with the warm-up.",
@@ -67,20 +80,20 @@ pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
     chapter
 }
 
-fn all_metrics(comparison: &Comparison<'_>) -> Vec<[String; 4]> {
-    let variants = &comparison.variants;
+/// The lines of the ranked variants, of which `base` is the first.
+fn all_metrics(variants: &Variants, base: usize) -> Vec<[String; 4]> {
     let line = |metric: usize, variant: usize| {
         let paired =
-            variants.differ(metric, variant, 0).then(|| variants.difference(metric, variant, 0).paired);
+            variants.differ(metric, variant, base).then(|| variants.difference(metric, variant, base).paired);
         [
-            if variant == 0 { METRICS[metric].label() } else { String::new() },
+            if variant == base { METRICS[metric].label() } else { String::new() },
             variants.names[variant].clone(),
             mean_text(variants.estimate(metric, variant)),
             paired.map(difference_text).unwrap_or_default(),
         ]
     };
     let known = (0..METRICS.len()).filter(|metric| variants.has(*metric));
-    known.flat_map(|metric| (0..variants.names.len()).map(move |variant| line(metric, variant))).collect()
+    known.flat_map(|metric| variants.ranked().into_iter().map(move |variant| line(metric, variant))).collect()
 }
 
 fn marks(variants: &Variants, metric: usize) -> Plot {
@@ -88,17 +101,17 @@ fn marks(variants: &Variants, metric: usize) -> Plot {
         let Estimate { mean, half_width } = variants.estimate(metric, variant);
         Mark { name: variants.names[variant].clone(), colour: variant, value: mean, error: half_width }
     };
-    let marks = (0..variants.names.len()).map(mark).filter(|mark| mark.value.is_finite()).collect();
+    let marks = variants.ranked().into_iter().map(mark).filter(|mark| mark.value.is_finite()).collect();
     Plot::Marks { title: METRICS[metric].label(), marks }
 }
 
-/// Each variant's position, mean and interval.
+/// Each ranked variant's position, mean and interval.
 fn points(variants: &Variants, metric: usize, positions: &[f64]) -> Vec<(f64, f64, f64)> {
-    let point = |(variant, position): (usize, &f64)| {
+    let point = |variant: usize| {
         let Estimate { mean, half_width } = variants.estimate(metric, variant);
-        (*position, mean, half_width)
+        (positions[variant], mean, half_width)
     };
-    positions.iter().enumerate().map(point).collect()
+    variants.ranked().into_iter().map(point).collect()
 }
 
 fn response_by_throughput(variants: &Variants) -> Curve {
@@ -110,8 +123,13 @@ fn response_by_throughput(variants: &Variants) -> Curve {
 }
 
 fn series(comparison: &Comparison<'_>, values: impl Fn(usize) -> Vec<f64>) -> Vec<Series> {
-    let names = comparison.variants.names.iter().cloned().enumerate();
-    names.map(|(variant, name)| Series { name, colour: variant, values: values(variant) }).collect()
+    let variants = &comparison.variants;
+    let one = |variant: usize| Series {
+        name: variants.names[variant].clone(),
+        colour: variant,
+        values: values(variant),
+    };
+    variants.ranked().into_iter().map(one).collect()
 }
 
 fn latency(comparison: &Comparison<'_>) -> Plot {

@@ -2,104 +2,145 @@
 
 use std::fmt::Write;
 
-use testbed::compare::{Estimate, Variants};
+use testbed::compare::{Conclusion, Estimate};
 use testbed::metrics::METRICS;
 
 use super::Comparison;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{counted, short, span};
-use crate::wrap::{fitted_table, wrapped};
+use crate::wrap::{LineFolder, fitted_table, hanging, wrapped};
 
+/// The parts are separated by empty lines.
 pub(super) fn text(comparison: &Comparison<'_>, out: OutputStream, term: &Terminal) -> String {
     let Comparison { experiment, variants, took, .. } = comparison;
+    let (conclusion, folder) = (comparison.conclusion(), term.folder(out));
     let seeds = counted(variants.outcomes[0].len() as u64, "seed");
-    let mut text = format!(
+    let mut parts = vec![format!(
         "{}: {}, {seeds} each, in {}\n",
         term.paint(out, Style::Bold, comparison.name()),
         counted(variants.names.len() as u64, "variant"),
         span(*took),
-    );
-    text += &(wrapped("", "Each value is a mean after the warm-up ± half its 95 % confidence interval.")
-        + "\n\n");
-    text += &means(variants, &comparison.metrics());
-    if experiment.chosen.is_empty() {
-        text += &differences(comparison);
+    )];
+    parts.push(warnings(comparison, &conclusion, out, term));
+    parts.push(settings(comparison));
+    parts.push(means(comparison));
+    // In a matrix, the first variant is no natural base.
+    if experiment.chosen.is_empty() && !experiment.is_matrix() {
+        parts.extend(differences(comparison, folder));
     }
     if variants.names.len() > 1 {
-        let _ = writeln!(
-            text,
-            "\n{}",
-            term.paint(out, Style::Bold, wrapped("", &comparison.conclusion().sentence))
-        );
-    }
-    for (variant, (name, outcomes)) in variants.names.iter().zip(&variants.outcomes).enumerate() {
-        let wrong = Vec::from_iter(
-            outcomes.iter().filter_map(|outcome| Some((outcome.seed, outcome.wrong.as_ref()?))),
-        );
-        let Some((seed, what)) = wrong.first() else { continue };
-        let found = term.paint(out, Style::Red, format!("{what} of {name}"));
-        let (seeds, again) = (counted(wrong.len() as u64, "seed"), comparison.run_line(variant, *seed));
-        let _ = write!(text, "\n{found}: {seeds}; reproduce: {again}\n");
+        parts.push(format!("{}\n", term.paint(out, Style::Bold, claims(&conclusion))));
     }
     if comparison.interrupted {
-        let _ = write!(text, "\ninterrupted after {seeds}; resume with the remaining seeds\n");
+        parts.push(format!("interrupted after {seeds}; resume with the remaining seeds\n"));
+    }
+    parts.retain(|part| !part.is_empty());
+    parts.join("\n")
+}
+
+/// Each variant without a rank has the command that repeats its first flawed run.
+fn warnings(
+    comparison: &Comparison<'_>,
+    conclusion: &Conclusion,
+    out: OutputStream,
+    term: &Terminal,
+) -> String {
+    let variants = &comparison.variants;
+    let mut first_flaws =
+        (0..variants.names.len()).filter_map(|it| Some((it, variants.flawed(it).first()?.seed)));
+    let mut text = String::new();
+    // The warnings begin with those about ranks, in the order of the variants.
+    for warning in &conclusion.warnings {
+        let flaw = first_flaws.next();
+        let style = if flaw.is_some() { Style::Red } else { Style::Yellow };
+        let _ = writeln!(text, "{}", term.paint(out, style, wrapped("", warning)));
+        if let Some((variant, seed)) = flaw {
+            text += &term.folder(out).command("  reproduce: ", &comparison.run_line(variant, seed));
+        }
     }
     text
 }
 
-/// The longer of the two lists runs down the table.
-fn means(variants: &Variants, metrics: &[usize]) -> String {
-    let head = [String::new()].into_iter().chain(variants.names.iter().cloned()).collect();
-    let line = |metric: &usize| {
-        let values = (0..variants.names.len()).map(|variant| mean_text(variants.estimate(*metric, variant)));
-        [METRICS[*metric].label()].into_iter().chain(values).collect()
-    };
-    let lines: Vec<Vec<String>> = [head].into_iter().chain(metrics.iter().map(line)).collect();
-    if variants.names.len() <= metrics.len() {
-        return fitted_table(&lines);
+fn settings(comparison: &Comparison<'_>) -> String {
+    let mut text = comparison.memory_note().map_or(String::new(), |note| wrapped("", &note) + "\n");
+    let settings = comparison.differing_settings();
+    if !settings.is_empty() {
+        text += "These settings differ, too:\n";
     }
-    let column = |at: usize| lines.iter().map(|line| line[at].clone()).collect();
-    fitted_table(&Vec::from_iter((0..lines[0].len()).map(column)))
+    text.extend(settings.iter().map(|setting| hanging("  ", &setting.to_string(), 2) + "\n"));
+    text
 }
 
-/// The clear differences from the first variant, and for each variant a seed that shows one.
-fn differences(comparison: &Comparison<'_>) -> String {
-    let (variants, metrics) = (&comparison.variants, comparison.clear_metrics());
-    if metrics.is_empty() {
+fn claims(conclusion: &Conclusion) -> String {
+    let mut lines = Vec::from_iter(conclusion.claims.iter().map(|claim| hanging("", claim, 2)));
+    for group in &conclusion.groups {
+        lines.push(wrapped("", &group.heading()));
+        lines.extend(group.claims.iter().map(|claim| hanging("  ", claim, 2)));
+    }
+    lines.join("\n")
+}
+
+/// The table of the ranked variants. The longer of the two lists runs down it.
+fn means(comparison: &Comparison<'_>) -> String {
+    let (variants, metrics, ranked) =
+        (&comparison.variants, comparison.metrics(), comparison.variants.ranked());
+    if ranked.is_empty() || metrics.is_empty() {
         return String::new();
     }
-    let (others, base) = (1..variants.names.len(), &variants.names[0]);
-    let head = [String::new()].into_iter().chain(variants.names[1..].iter().cloned()).collect();
+    let head =
+        [String::new()].into_iter().chain(ranked.iter().map(|it| variants.names[*it].clone())).collect();
     let line = |metric: &usize| {
-        let value = |variant| match variants.differ(*metric, variant, 0) {
-            true => difference_text(variants.difference(*metric, variant, 0).paired),
-            false => "-".to_owned(),
-        };
-        [METRICS[*metric].label()].into_iter().chain(others.clone().map(value)).collect()
+        let values = ranked.iter().map(|variant| mean_text(variants.estimate(*metric, *variant)));
+        [METRICS[*metric].label()].into_iter().chain(values).collect()
     };
-    let mut text = format!("\nClear differences from {base}, paired by seed:\n");
-    text += &fitted_table(&Vec::from_iter([head].into_iter().chain(metrics.iter().map(line))));
-    for variant in others.clone() {
-        let Some(metric) = metrics.iter().find(|metric| variants.differ(**metric, variant, 0)) else {
-            continue;
-        };
-        let Some((seed, by)) = variants.difference(*metric, variant, 0).furthest else { continue };
-        let (name, label) = (&variants.names[variant], METRICS[*metric].label());
-        let heading = wrapped(
-            "",
-            &format!(
-                "seed {seed} separates {name} from {base} most ({label}: {}):",
-                difference_text(Estimate::of([by]))
-            ),
-        );
-        let _ = write!(
-            text,
-            "\n{heading}\n  {}\n  {}\n",
-            comparison.run_line(variant, seed),
-            comparison.run_line(0, seed)
-        );
+    let mut lines: Vec<Vec<String>> = [head].into_iter().chain(metrics.iter().map(line)).collect();
+    if ranked.len() > metrics.len() {
+        let column = |at: usize| lines.iter().map(|line| line[at].clone()).collect();
+        lines = (0..lines[0].len()).map(column).collect();
+    }
+    let mut text =
+        wrapped("", "Each value is a mean after the warm-up ± half its 95 % confidence interval.") + "\n";
+    text += &fitted_table(&lines);
+    for metric in metrics {
+        let is_missing = ranked.iter().any(|variant| !variants.estimate(metric, *variant).mean.is_finite());
+        if let Some(need) = METRICS[metric].needs().filter(|_| is_missing) {
+            text +=
+                &(hanging("  ", &format!("The metric `{}` needs {need}.", METRICS[metric].name), 2) + "\n");
+        }
     }
     text
+}
+
+/// The clear differences from the first ranked variant, and for each other a seed that shows one.
+fn differences(comparison: &Comparison<'_>, folder: LineFolder) -> Vec<String> {
+    let (variants, metrics, ranked) =
+        (&comparison.variants, comparison.clear_metrics(), comparison.variants.ranked());
+    let Some((&base, others)) = ranked.split_first().filter(|_| !metrics.is_empty()) else {
+        return Vec::new();
+    };
+    let base_name = &variants.names[base];
+    let head =
+        [String::new()].into_iter().chain(others.iter().map(|it| variants.names[*it].clone())).collect();
+    let line = |metric: &usize| {
+        let value = |variant: &usize| match variants.differ(*metric, *variant, base) {
+            true => difference_text(variants.difference(*metric, *variant, base).paired),
+            false => "-".to_owned(),
+        };
+        [METRICS[*metric].label()].into_iter().chain(others.iter().map(value)).collect()
+    };
+    let table = fitted_table(&Vec::from_iter([head].into_iter().chain(metrics.iter().map(line))));
+    let example = |&variant: &usize| {
+        let metric = *metrics.iter().find(|metric| variants.differ(**metric, variant, base))?;
+        let (seed, by) = variants.difference(metric, variant, base).furthest?;
+        let (name, label) = (&variants.names[variant], METRICS[metric].label());
+        let by = difference_text(Estimate::of([by]));
+        let heading =
+            wrapped("", &format!("seed {seed} separates {name} from {base_name} most ({label}: {by}):"));
+        let commands = [variant, base].map(|it| folder.command("  ", &comparison.run_line(it, seed)));
+        Some(format!("{heading}\n{}", commands.concat()))
+    };
+    let first = format!("Clear differences from {base_name}, paired by seed:\n{table}");
+    [first].into_iter().chain(others.iter().filter_map(example)).collect()
 }
 
 /// A mean, with its interval if there are enough seeds for one.

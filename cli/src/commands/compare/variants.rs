@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use testbed::RunSpec;
 use testbed::compare::{Axis, Cell};
 use testbed::metrics::Metric;
 use testbed::scenario::{Scenario, Seeds};
@@ -14,11 +15,18 @@ use crate::values::{duration, size};
 /// The folder of the built-in comparisons among the built-in scenarios.
 const FOLDER: &str = "comparisons";
 
+/// Compared engines get equal memory. This much lets a run of a few seconds fill an LSM tree's memtable.
+const EQUAL_MEMORY: &str = "engine.memory=2MiB";
+
 /// The runs and the metrics of a comparison.
 pub(super) struct Experiment {
     /// Empty if the rows are compared.
     pub(super) axes: Vec<Axis>,
     pub(super) cells: Vec<Cell>,
+    /// Each cell's run of the first seed.
+    pub(super) specs: Vec<RunSpec>,
+    /// The overrides of all cells.
+    pub(super) set: Vec<String>,
     pub(super) seeds: Seeds,
     /// The metrics that the scenario asks for, by their indices.
     pub(super) chosen: Vec<usize>,
@@ -26,40 +34,31 @@ pub(super) struct Experiment {
 
 impl Experiment {
     pub(super) fn of(args: &CompareArgs) -> Result<Self, Problem> {
-        let path = resolve(&args.scenario);
-        let load = |cell: &[String]| {
-            scenarios::parse_row(
-                &path,
-                &[args.changes.set.as_slice(), cell].concat(),
-                args.changes.row.as_deref(),
-            )
-        };
-        let (axes, cells) = if args.vary.is_empty() {
-            let rows = match &args.changes.row {
-                Some(_) => vec![load(&[])?],
-                None => Scenario::parse_all(
-                    &path.display().to_string(),
-                    &scenarios::read(&path)?,
-                    &args.changes.set,
-                )?,
-            };
-            match rows[0].comparison().vary {
-                Some((path, values)) => {
-                    let axes = vec![Axis { path, values }];
-                    (axes.clone(), Cell::matrix(&axes, load)?)
-                }
-                None if rows.len() > 1 => (
-                    Vec::new(),
-                    rows.into_iter().map(|scenario| Cell { set: Vec::new(), scenario }).collect(),
-                ),
-                None => return Err(nothing_to_vary(&rows[0])),
-            }
-        } else {
-            (args.vary.clone(), Cell::matrix(&args.vary, load)?)
-        };
+        let given = Self::with_overrides(args, args.changes.set.clone())?;
+        let has_memory = given.cells.iter().any(|cell| cell.scenario.comparison().has_engine_memory);
+        if has_memory || !given.varies_engine() {
+            return Ok(given);
+        }
+        Self::with_overrides(args, [given.set, vec![EQUAL_MEMORY.to_owned()]].concat())
+    }
+
+    fn with_overrides(args: &CompareArgs, set: Vec<String>) -> Result<Self, Problem> {
+        let (axes, cells) = cells(args, &set)?;
         let plan = cells[0].scenario.comparison();
         let seeds = args.seeds.clone().unwrap_or_else(|| Seeds::range(0, plan.seeds.into()));
-        Ok(Self { axes, cells, seeds, chosen: plan.metrics.into_iter().filter_map(Metric::index).collect() })
+        let specs = cells.iter().map(|cell| cell.scenario.spec(seeds.get(0), args.changes.bug));
+        let specs = specs.collect::<Result<_, _>>()?;
+        let chosen = plan.metrics.into_iter().filter_map(Metric::index).collect();
+        Ok(Self { axes, cells, specs, set, seeds, chosen })
+    }
+
+    pub(super) fn varies_engine(&self) -> bool {
+        self.specs.iter().any(|spec| spec.engine.name != self.specs[0].engine.name)
+    }
+
+    /// Whether more than one axis has several values.
+    pub(super) fn is_matrix(&self) -> bool {
+        self.axes.iter().filter(|axis| axis.values.len() > 1).count() > 1
     }
 
     /// The values of the only axis with their unit, if they are all numbers, durations or sizes.
@@ -76,10 +75,32 @@ impl Experiment {
 
     /// Whether the variants are rising rates of one workload.
     pub(super) fn varies_load(&self) -> bool {
-        self.numbers().is_some_and(|(rates, _)| rates.is_sorted())
-            && self.axes[0].path.starts_with("workload.")
-            && self.axes[0].path.ends_with(".rate")
+        self.numbers().is_some_and(|(rates, _)| rates.is_sorted()) && self.axes[0].is_load()
     }
+}
+
+/// The axes and their cells, or no axes and the rows.
+fn cells(args: &CompareArgs, set: &[String]) -> Result<(Vec<Axis>, Vec<Cell>), Problem> {
+    let path = resolve(&args.scenario);
+    let load =
+        |cell: &[String]| scenarios::parse_row(&path, &[set, cell].concat(), args.changes.row.as_deref());
+    let mut axes = args.vary.clone();
+    if axes.is_empty() {
+        let rows = match &args.changes.row {
+            Some(_) => vec![load(&[])?],
+            None => Scenario::parse_all(&path.display().to_string(), &scenarios::read(&path)?, set)?,
+        };
+        match rows[0].comparison().vary {
+            Some((path, values)) => axes.push(Axis { path, values }),
+            None if rows.len() > 1 => {
+                let cells = rows.into_iter().map(|scenario| Cell { set: Vec::new(), scenario });
+                return Ok((axes, cells.collect()));
+            }
+            None => return Err(nothing_to_vary(&rows[0])),
+        }
+    }
+    let cells = Cell::matrix(&axes, load)?;
+    Ok((axes, cells))
 }
 
 /// A built-in comparison needs no folder before its name.

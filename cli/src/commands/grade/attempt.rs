@@ -5,6 +5,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Mutex;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use testbed::report::FindingKind;
 use testbed::scenario::{Scenario, Seeds};
@@ -19,7 +20,7 @@ use crate::args::LimitArgs;
 use crate::commands::{record, replay_line};
 use crate::interrupt::stop_on_interrupt;
 use crate::labs::LabTest;
-use crate::limits::Limits;
+use crate::limits::{Limits, cpu_watch};
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::term::Terminal;
@@ -85,8 +86,7 @@ pub(super) struct Grader<'a> {
 
 impl<'a> Grader<'a> {
     pub(super) fn new(args: &'a GradeArgs, bug: Option<Bug>, term: &'a Terminal) -> Result<Self, Problem> {
-        let limits =
-            Limits::new(LimitArgs { timeout: Some(args.timeout), memory: None }, threads(args.jobs))?;
+        let limits = Limits::new(LimitArgs { timeout: None, memory: None }, threads(args.jobs))?;
         Ok(Self { args, bug, limits, pool: ThreadPool::of(args.jobs), term })
     }
 
@@ -104,11 +104,13 @@ impl<'a> Grader<'a> {
 
     /// The failure of the lowest seed. Runs start in order, so the number of threads does not change it.
     fn first_failure(&self, scenario: &Scenario, seeds: &Seeds) -> Result<Option<FailedRun>, Problem> {
-        let (failures, stop, (bug, limits)) =
-            (Mutex::new(BTreeMap::new()), stop_on_interrupt(), (self.bug, self.limits));
+        let (failures, stop) = (Mutex::new(BTreeMap::new()), stop_on_interrupt());
+        let (bug, limits, cpu_time) = (self.bug, self.limits, self.args.timeout);
         self.pool.until(usize::try_from(seeds.len()).unwrap_or(usize::MAX), &|index| {
-            let failure =
-                scenario.spec(seeds.get(index as u64), bug).map(|spec| run(spec, limits)).transpose();
+            let failure = scenario
+                .spec(seeds.get(index as u64), bug)
+                .map(|spec| run(spec, limits, cpu_time))
+                .transpose();
             let is_last = failure.is_some() || stop.load(Ordering::Relaxed);
             failures.lock().expect("no run panics with the lock").extend(failure.map(|it| (index, it)));
             is_last
@@ -153,8 +155,9 @@ impl<'a> Grader<'a> {
     }
 }
 
-fn run(spec: RunSpec, limits: Limits) -> Option<FailedRun> {
-    let ended = testbed::run_spec_within(&spec, RunContext::default(), &mut limits.watch());
+fn run(spec: RunSpec, limits: Limits, cpu_time: Duration) -> Option<FailedRun> {
+    let (mut memory, mut time) = (limits.watch(), cpu_watch(cpu_time));
+    let ended = testbed::run_spec_within(&spec, RunContext::default(), &mut || memory().or_else(&mut time));
     let (verdict, extent) = match ended.and_then(testbed::RunResult::finished) {
         Ok(testbed::RunResult { report, .. }) => {
             let is_small = report.fired.is_empty() && report.operations.invoked <= SMALL_OPERATIONS;

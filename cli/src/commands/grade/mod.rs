@@ -43,8 +43,8 @@ pub(crate) struct GradeArgs {
     /// The most runs that shrinking a failure may take; 0 keeps it whole
     #[arg(long, value_name = "RUNS", default_value_t = 60)]
     shrink: u64,
-    /// Wall-clock limit per run
-    #[arg(long, value_name = "DURATION", default_value = "30s", value_parser = duration)]
+    /// The CPU time that one run may use
+    #[arg(long, value_name = "DURATION", default_value = "60s", value_parser = duration)]
     timeout: Duration,
     /// Number of parallel runs; by default one per core
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=JOBS_MAX))]

@@ -119,7 +119,7 @@ fn test_seed(
     store.save(&spec, &run, args.log_stderr, term)?;
     let mut text = show::report(&spec, &run, watch.elapsed(), false, OutputStream::Stdout, term);
     text += &guests::unsupported_note(run.guests.as_ref());
-    term.write(OutputStream::Stdout, &text);
+    term.write_summary(OutputStream::Stdout, &text);
     let chapter =
         run_chapter(&spec, &run.report, reproduce(scenario.source(), changes, seed)).pack(timeline, 1);
     [&args.page, &view.page].into_iter().try_for_each(|page| page.write(term, || vec![chapter.clone()]))?;

@@ -43,7 +43,7 @@ fn range(min: Value, max: Value) -> Value {
     inline([("min", min), ("max", max)])
 }
 
-pub(super) fn text(settings: &Settings<'_>, program: &str, arguments: &[String]) -> String {
+pub(super) fn text(settings: &Settings<'_>, program: &[String], arguments: &[String]) -> String {
     let (mut net, mut budget) = (Table("[net]", Vec::new()), Table("[budget]", Vec::new()));
     net.set("latency", latency(settings)).set("loss", 0);
     budget.set("time", seconds(settings.seconds)).set("events", 50_000_000);
@@ -65,7 +65,7 @@ pub(super) fn text(settings: &Settings<'_>, program: &str, arguments: &[String])
     text
 }
 
-fn cluster(settings: &Settings<'_>, program: &str, arguments: &[String]) -> Table {
+fn cluster(settings: &Settings<'_>, program: &[String], arguments: &[String]) -> Table {
     let mut table = Table("[cluster]", Vec::new());
     table.set("nodes", settings.nodes as i64).set("clients", settings.clients as i64);
     table.1.extend(cluster_keys(program, arguments));

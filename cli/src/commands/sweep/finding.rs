@@ -16,12 +16,9 @@ pub(super) fn command(finding: &SweepFinding<'_>) -> String {
 
 /// The finding's message and evidence, and the commands that repeat it.
 pub(super) fn lines(finding: &SweepFinding<'_>) -> Vec<String> {
-    lines_with(finding, &finding.details.evidence)
-}
-
-/// The same lines without the evidence.
-pub(super) fn brief_lines(finding: &SweepFinding<'_>) -> Vec<String> {
-    lines_with(finding, &[])
+    let mut lines = description(finding, &finding.details.evidence);
+    lines.extend(commands(finding).into_iter().map(|(label, command)| format!("{label}{command}")));
+    lines
 }
 
 /// How many seeds have a known finding, and the first of them.
@@ -30,16 +27,20 @@ pub(super) fn known_seeds(known: &KnownRuns<'_>) -> String {
     counted(known.runs, "seed") + &first
 }
 
-fn lines_with(finding: &SweepFinding<'_>, evidence: &[String]) -> Vec<String> {
-    let replays = &finding.details.replays;
-    let replay = replays
-        .first()
-        .map(|path| format!("replay:    {}", replay_line(path, finding.scenario.commands().is_some())));
-    let lost = || replays.lost.as_ref().map(|lost| format!("not saved: {}", lost.error));
+/// The finding's message with some of its evidence, and why it has no replay.
+pub(super) fn description(finding: &SweepFinding<'_>, evidence: &[String]) -> Vec<String> {
     let evidence = evidence.iter().map(|line| format!("\n  {}", one_line(line)));
     let text = plain(&(one_line(&finding.group.message) + &String::from_iter(evidence)));
     let mut lines = Vec::from_iter(text.split('\n').map(str::to_owned));
-    lines.extend(replay.or_else(lost));
-    lines.push(format!("reproduce: {}", command(finding)));
+    let replays = &finding.details.replays;
+    let lost = replays.lost.as_ref().filter(|_| replays.first().is_none());
+    lines.extend(lost.map(|lost| format!("not saved: {}", lost.error)));
     lines
+}
+
+/// The commands that repeat the finding, each after its label.
+pub(super) fn commands(finding: &SweepFinding<'_>) -> Vec<(&'static str, String)> {
+    let has_commands = finding.scenario.commands().is_some();
+    let replay = finding.details.replays.first().map(|path| ("replay:    ", replay_line(path, has_commands)));
+    replay.into_iter().chain([("reproduce: ", command(finding))]).collect()
 }

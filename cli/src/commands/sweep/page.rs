@@ -6,7 +6,7 @@ use testbed::timeline::Keep;
 use testbed::view::page::{Chapter, Mark, Packed, Plot, Tone};
 use testbed::view::wording::plain;
 
-use super::summary::{ending, pace, simulated, title, verdicts};
+use super::summary::{pace, progress, simulated, title, verdicts};
 use super::{SweepReport, finding, notes};
 use crate::exit::Exit;
 use crate::text::{as_called, count, counted};
@@ -35,7 +35,9 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
         _ => (Tone::Bad, format!("{} of {} failed", count(all.violations()), counted(sweep.runs(), "run"))),
     };
     let mut chapter = Chapter::new(format!("Sweep of {}", title(sweep)), tone, verdict);
-    (chapter.reason, chapter.reproduce) = (ending(report), as_called());
+    chapter.reason = progress(report);
+    chapter.reason.extend(report.go_on.as_ref().map(|command| format!("; go on with {command}")));
+    chapter.reproduce = as_called();
     for note in notes::all(sweep) {
         chapter.evidence.push(note.label.to_owned() + &note.detail(sweep));
         chapter.evidence.extend(note.reason);

@@ -81,7 +81,8 @@ impl ProgressReporter {
     }
 
     pub(crate) fn say(&self, line: &str) {
-        self.bar.suspend(|| self.term.write(OutputStream::Stderr, &format!("{}\n", one_line(line))));
+        let line = self.term.folder(OutputStream::Stderr).line(&one_line(line), 2);
+        self.bar.suspend(|| self.term.write(OutputStream::Stderr, &format!("{line}\n")));
     }
 
     pub(crate) fn tick(&mut self, elapsed: Duration, counts: impl FnOnce() -> RunCounts) {

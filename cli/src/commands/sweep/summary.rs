@@ -23,14 +23,15 @@ const RANGES_MAX: usize = 4;
 pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: OutputStream, term: &Terminal) -> String {
     let sweep = &report.sweep;
     let (summary, total) = (SummaryFormatter { sweep, verbose, out, term }, sweep.total());
-    let head = summary.totals(&total, &pace(report));
-    let notes = summary.notes() + &summary.known_findings();
+    let head = summary.folded(&summary.totals(&total, &pace(report)));
+    let notes = summary.folded(&(summary.notes() + &summary.known_findings()));
+    let ending = summary.ending(report);
     let tail = match sweep.end {
         // After Ctrl-C, the user most needs the command that resumes the sweep, so print that command at the end.
-        End::Interrupted => notes + &summary.findings() + &ending(report),
-        _ => notes + &ending(report) + &summary.findings(),
+        End::Interrupted => notes + &summary.findings() + &ending,
+        _ => notes + &ending + &summary.findings(),
     };
-    let whole = format!("{head}{}{}{tail}", summary.situations(&total), summary.scenarios());
+    let whole = format!("{head}{}{}{tail}", summary.situations(&total), summary.folded(&summary.scenarios()));
     if verbose || whole.lines().count() <= SCREEN_LINES {
         return whole;
     }
@@ -48,6 +49,21 @@ struct SummaryFormatter<'a> {
 impl SummaryFormatter<'_> {
     fn paint(&self, style: Style, text: &str) -> String {
         self.term.paint(self.out, style, one_line(text)).to_string()
+    }
+
+    fn folded(&self, text: &str) -> String {
+        self.term.folder(self.out).text(text, 2)
+    }
+
+    fn ending(&self, report: &SweepReport<'_>) -> String {
+        let progress = progress(report);
+        match report.go_on.as_ref().filter(|_| report.sweep.seeds_left().is_some()) {
+            Some(command) => {
+                let command = self.term.folder(self.out).command("  ", command);
+                self.folded(&format!("{progress}; go on with\n{command}"))
+            }
+            None => self.folded(&format!("{progress}\n")),
+        }
     }
 
     fn totals(&self, total: &Tally, pace: &str) -> String {
@@ -132,11 +148,10 @@ impl SummaryFormatter<'_> {
             self.sweep.findings().partition(|it| signatures.insert(it.signature));
         // Findings with the same signature are the same kind of failure. Print the first in full and the repeats
         // briefly, so that more findings fit on the screen.
-        let again =
-            |it: &SweepFinding<'_>| if self.verbose { finding::lines(it) } else { finding::brief_lines(it) };
-        let distinct = distinct.iter().map(|it| self.finding(it, finding::lines(it)));
-        let all: Vec<String> =
-            distinct.chain(repeated.iter().map(|finding| self.finding(finding, again(finding)))).collect();
+        let distinct = distinct.iter().map(|it| self.finding(it, &it.details.evidence));
+        let repeated =
+            repeated.iter().map(|it| self.finding(it, if self.verbose { &it.details.evidence } else { &[] }));
+        let all = Vec::from_iter(distinct.chain(repeated));
         // Limit the output by lines, not by findings, because a finding printed in full is several times longer
         // than a brief one.
         let fits =
@@ -152,11 +167,17 @@ impl SummaryFormatter<'_> {
         text
     }
 
-    fn finding(&self, finding: &SweepFinding<'_>, lines: Vec<String>) -> String {
+    fn finding(&self, finding: &SweepFinding<'_>, evidence: &[String]) -> String {
         let of = self.of_scenario(finding.scenario);
         let what = one_line(&format!("{}{of}: {}", finding.signature, counted(finding.group.seeds, "seed")));
-        let lines = lines.into_iter().map(|line| format!("    {}\n", one_line(&line)));
-        format!("  {} {what}\n{}", self.paint(Style::Red, "finding"), String::from_iter(lines))
+        let mut text = format!("  {} {what}\n", self.paint(Style::Red, "finding"));
+        for line in finding::description(finding, evidence) {
+            text += &format!("    {}\n", one_line(&line));
+        }
+        for (label, command) in finding::commands(finding) {
+            text += &self.term.folder(self.out).command(&format!("    {label}"), &one_line(&command));
+        }
+        self.folded(&text)
     }
 
     /// Up to `most` items, and a line that counts the others.
@@ -228,13 +249,14 @@ pub(super) fn pace(SweepReport { sweep, took, .. }: &SweepReport<'_>) -> String 
     }
 }
 
-pub(super) fn ending(SweepReport { sweep, go_on, .. }: &SweepReport<'_>) -> String {
+/// The seeds that are done, and why others are not.
+pub(super) fn progress(SweepReport { sweep, .. }: &SweepReport<'_>) -> String {
     let mut done = sweep.seeds_done().map_or("none".to_owned(), |seeds| seeds.to_string());
     if let Some((end, _)) = done.match_indices(',').nth(RANGES_MAX - 1) {
         done.replace_range(end.., ",…");
     }
     let why = match sweep.end {
-        _ if sweep.seeds_left().is_none() => return format!("seeds {done} are done\n"),
+        _ if sweep.seeds_left().is_none() => return format!("seeds {done} are done"),
         End::Done => "some runs did not finish",
         End::Time => "the time is up",
         End::Failures => "--max-failures is reached",
@@ -242,6 +264,5 @@ pub(super) fn ending(SweepReport { sweep, go_on, .. }: &SweepReport<'_>) -> Stri
         End::Missing => "shards are missing",
         _ => "stopped by an error",
     };
-    let go_on = go_on.as_ref().map_or(String::new(), |command| format!("; go on with\n  {command}"));
-    format!("{why}; seeds done: {done}{go_on}\n")
+    format!("{why}; seeds done: {done}")
 }

@@ -14,7 +14,7 @@ mod host;
 mod supervised;
 
 pub use self::supervised::{
-    HostFacts, check_pattern, examine_host, missing_program, named_files, run, run_with_setup,
+    HostFacts, check_pattern, examine_host, guest_cpu_time, missing_program, named_files, run, run_with_setup,
 };
 use crate::services::model::Service;
 pub use crate::services::template::{

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 use std::rc::Rc;
 
 use contract::{FailureModel, NodeId};
+pub use process::guest_cpu_time;
 use program::Node;
 use serde_json::Value;
 use sim::fault::Fault;

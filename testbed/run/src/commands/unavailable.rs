@@ -27,6 +27,11 @@ pub fn examine_host() -> std::io::Result<HostFacts> {
     Err(std::io::Error::new(std::io::ErrorKind::Unsupported, UNAVAILABLE.unwrap_or_default()))
 }
 
+/// There are no guests.
+pub fn guest_cpu_time() -> std::time::Duration {
+    std::time::Duration::ZERO
+}
+
 /// Accepts every pattern.
 ///
 /// # Errors

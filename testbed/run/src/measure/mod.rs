@@ -208,6 +208,9 @@ measures! {
     false "page-cache-hits" "reads that the page cache served" |s| s.disks.page_cache_hits;
     false "engine-cache-hits" "blocks or pages found in an engine's cache" |s| s.engines.stats.cache_hits;
     false "engine-cache-misses" "blocks or pages that an engine had to read" |s| s.engines.stats.cache_misses;
+    false "data-bytes-written" "bytes of keys and values that the engines of all nodes received"
+        |s| s.engines.stats.bytes_written_by_callers;
+    true "data-bytes" "bytes of the live keys and values of one node" |s| s.engines.live_bytes;
     false "write-stalls" "writes that waited for an engine's overdue maintenance" |s| s.engines.write_stalls;
     true "catch-up-ms" "longest time from a restart until the node had applied all earlier entries, in milliseconds"
         |s| s.catch_up.as_millis() as u64;

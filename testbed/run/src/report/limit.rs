@@ -13,6 +13,8 @@ use contract::{Address, Time};
 pub enum Exceeded {
     /// The run took more than this wall-clock time.
     Time(Duration),
+    /// The run and its commands used more than this CPU time.
+    CpuTime(Duration),
     /// The run holds more than this many bytes of memory.
     Memory(u64),
     /// The commands of a machine use more than `most` of a resource.
@@ -106,6 +108,7 @@ impl fmt::Display for Exceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Time(time) => write!(f, "the run took longer than {time:?}"),
+            Self::CpuTime(time) => write!(f, "the run took more than {time:?} of CPU time"),
             Self::Memory(bytes) => write!(f, "the run took more than {} of memory", size(*bytes)),
             Self::Guest { machine, resource, most } => match resource {
                 GuestResource::Threads => write!(f, "{machine} has more than {most} threads and processes"),

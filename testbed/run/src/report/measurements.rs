@@ -22,6 +22,16 @@ impl Measurements {
         self.from.at
     }
 
+    /// The spec of the run.
+    pub fn spec(&self) -> &RunSpec {
+        &self.spec
+    }
+
+    /// Whether any node has been a leader, even during the warm-up.
+    pub fn had_leader(&self) -> bool {
+        self.until.seen.elections > 0
+    }
+
     /// Whether clients were still preloading keys when measuring began.
     pub fn includes_preload(&self) -> bool {
         (self.from.ended as u64) < self.spec.preloaded_keys()
