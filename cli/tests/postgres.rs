@@ -37,6 +37,15 @@ fn each_level_of_postgres_shows_its_own_anomalies() {
 }
 
 #[test]
+fn model_of_constraints_predicts_postgres() {
+    let Some((dir, scenario)) = postgres("postgres-constraints") else { return };
+    let load =
+        "--set workload=[{kind=\"constraints\",rate=60.0,keys=8}] --set cluster.clients=3 --set swarm.on=0";
+    let out = dir.line(&format!("run {scenario} {load} --set transactions.isolation=snapshot")).exits(0).out;
+    assert!(out.contains("a statement broke a constraint"), "{out}");
+}
+
+#[test]
 fn power_loss_takes_only_asynchronous_commits_from_postgres() {
     let Some((dir, scenario)) = postgres("postgres-commits") else { return };
     let crashes = "--set swarm.on=0 --set fault=[{kind='crash',every='2s',restart-after='100ms'}]";

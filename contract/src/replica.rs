@@ -296,8 +296,10 @@ pub trait JournalRecord {
 pub enum Acknowledgement {
     /// The entry that the sender's log has at this index.
     Entry(Index),
-    /// The sender's latest [hard state](JournalRecord::is_hard_state), such as its vote.
+    /// The sender's latest [hard state](JournalRecord::is_hard_state), such as its term.
     HardState,
+    /// The same, if it holds the sender's vote for the receiver in this epoch. A leader needs a quorum of those.
+    Vote(Epoch),
 }
 
 /// An operator's request to a replica.

@@ -27,9 +27,9 @@ fn verdict(spec: &RunSpec) -> Verdict {
 #[test]
 fn swarm_finds_each_bug_of_sql() {
     for (bug, checks) in [
-        (Bug::StaleSchemaCommits, &["index", "sql-error"][..]),
-        (Bug::IndexEntryOutlivesRow, &["index", "sql-error"]),
-        (Bug::UniqueCheckedOutside, &["unique"]),
+        (Bug::StaleSchemaCommits, &["stored-tables"][..]),
+        (Bug::IndexEntryOutlivesRow, &["stored-tables"]),
+        (Bug::UniqueCheckedOutside, &["statement"]),
         (Bug::FilteredPhantom, &["strict serializable"]),
         (Bug::FilterLostInPushDown, &["query-result"]),
     ] {
@@ -37,6 +37,16 @@ fn swarm_finds_each_bug_of_sql() {
         let shows = |seed: &u64| matches!(run(*seed, Some(bug)), Verdict::Violation(it) if checks.contains(&&*it.check));
         let seed = (0..40).find(shows).unwrap_or_else(|| panic!("no seed shows {bug} by {checks:?}"));
         assert_eq!(run(seed, None), Verdict::Ok, "{bug}, seed {seed}");
+    }
+}
+
+#[test]
+fn constraints_judges_duplicates_and_own_writes_without_the_audit() {
+    let text = format!("{CLIENTS}[transactions]\n[[workload]]\nkind = 'constraints'\nrate = 100.0\nkeys = 8");
+    let verdict = |bug| verdict(&crate::audits::spec_of(&text, 0, bug));
+    assert_eq!(verdict(None), Verdict::Ok);
+    for bug in [Bug::UniqueCheckedOutside, Bug::FilterLostInPushDown] {
+        assert!(matches!(verdict(Some(bug)), Verdict::Violation(it) if it.check == "statement"), "{bug}");
     }
 }
 

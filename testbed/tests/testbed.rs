@@ -1,5 +1,6 @@
 //! Scenarios, plans, runs, sweeps, shrinking and exploration.
 
+mod audits;
 mod branches;
 mod client_faults;
 mod courses;
@@ -26,6 +27,7 @@ mod show;
 mod shrink;
 mod spec;
 mod sql;
+mod steps;
 mod stories;
 mod swarms;
 mod transactions;

@@ -214,7 +214,8 @@ impl Replica for MultiPaxos {
     fn acknowledgement(message: &Message) -> Option<Acknowledgement> {
         match message {
             Message::Accepted { slots, .. } => slots.last().copied().map(Acknowledgement::Entry),
-            Message::Prepare { .. } | Message::Promise { .. } => Some(Acknowledgement::HardState),
+            Message::Prepare { .. } => Some(Acknowledgement::HardState),
+            Message::Promise { ballot, .. } => Some(Acknowledgement::Vote(*ballot)),
             _ => None,
         }
     }

@@ -202,9 +202,8 @@ impl Replica for Raft {
     fn acknowledgement(message: &Message) -> Option<Acknowledgement> {
         match message {
             Message::AppendAck { matched, .. } => Some(Acknowledgement::Entry(*matched)),
-            Message::RequestVote { .. } | Message::Vote { granted: true, .. } => {
-                Some(Acknowledgement::HardState)
-            }
+            Message::RequestVote { .. } => Some(Acknowledgement::HardState),
+            Message::Vote { term, granted: true } => Some(Acknowledgement::Vote(*term)),
             _ => None,
         }
     }

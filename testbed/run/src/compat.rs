@@ -128,6 +128,8 @@ impl From<&Plan> for RunSpec {
             key_accesses: Vec::new(),
             transactions: plan.transactions,
             placement: None,
+            lost_answers: 0.0,
+            batch_keys: None,
             sql: None,
             maelstrom: None,
             only: plan.only,
@@ -177,8 +179,10 @@ impl From<RunSpec> for Plan {
             machine: spec.settings.machine,
         };
         let fault = |entry| match entry {
-            // A plan runs no commands, so nothing would make the call.
-            ScheduleEntry::Fault(fault) | ScheduleEntry::BeforeCall { fault, .. } => fault,
+            // The faults of a plan cannot wait, so they strike at their time.
+            ScheduleEntry::Fault(fault)
+            | ScheduleEntry::BeforeCall { fault, .. }
+            | ScheduleEntry::AfterStep(fault) => fault,
             ScheduleEntry::Branch { id, branch } => PlannedFault { id, ..branch.into() },
         };
         Self {
@@ -510,6 +514,7 @@ impl Nemesis {
         let feeds = crate::nemesis::SystemFeeds {
             alarms,
             traps: Default::default(),
+            steps: Default::default(),
             lock_holders: Box::new(Vec::new),
         };
         Self::of_spec(&plan.into(), model, drift_bound, feeds, recorder, ground)

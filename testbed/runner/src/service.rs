@@ -4,14 +4,14 @@ use std::borrow::Borrow;
 use std::fmt;
 use std::hash::{Hash, Hasher};
 
-use contract::placement::{Heartbeat, Orders};
+use contract::placement::{Heartbeat, Orders, ReplicaReport};
 use contract::{
     Batch, Bytes, ClientId, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service,
     Standing, WireSize,
 };
 use protocols::KvService;
 use protocols::multi::MultiService;
-use protocols::percolator::{Layout, StoreService};
+use protocols::percolator::{Layout, PlacementOp, StoreOp, StoreService};
 use run::RunSpec;
 use run::spec::ServiceKind;
 
@@ -171,6 +171,19 @@ macro_rules! services {
             }
         }
     };
+}
+
+impl AnyRequest {
+    /// The reports in a server's heartbeat. Other requests have none.
+    #[inline]
+    pub(crate) fn replica_reports(&self) -> &[ReplicaReport] {
+        match self {
+            Self::Percolator(op) if let StoreOp::Placement(PlacementOp::Heartbeat(heartbeat)) = &**op => {
+                &heartbeat.replicas
+            }
+            _ => &[],
+        }
+    }
 }
 
 /// Reads the client and the sequence number from a command of a key-value service.

@@ -3,6 +3,7 @@
 use contract::Time;
 use run::audit::AuditCheck;
 use run::cost::COSTS;
+use run::stability::UNDER_LOSS;
 
 use super::RandomStreams;
 use crate::measure::Expectation;
@@ -70,7 +71,7 @@ impl Scenario {
                 .filter(|it| registry::is_default_monitor(it))
                 .collect(),
         };
-        names.extend(check.stability.then_some(STABILITY));
+        names.extend([STABILITY, UNDER_LOSS].into_iter().filter(|_| check.stability));
         names.extend(AuditCheck::ALL.iter().filter(|_| check.audit).map(|it| it.name()));
         names.into_iter().map(str::to_owned).collect()
     }

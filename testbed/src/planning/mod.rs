@@ -10,6 +10,7 @@ mod maelstrom;
 pub(crate) mod schedule;
 mod workloads;
 
+use std::num::NonZeroU32;
 use std::num::NonZeroU64;
 use std::time::Duration;
 
@@ -169,6 +170,10 @@ impl Scenario {
             file.check.staleness.as_ref().map(|given| choices.make("check.staleness", &given.value));
         spec.transactions = transactions;
         spec.placement = self.placement(choices);
+        if let Some(given) = &file.transactions {
+            spec.lost_answers = choices.make("transactions.lost-answers", &given.value.lost_answers).0;
+            spec.batch_keys = NonZeroU32::new(choices.make("transactions.batch", &given.value.batch));
+        }
         spec.sql = sql::spec(cluster, isolation);
         spec.key_accesses = self.key_accesses(spec.sql.is_some(), choices);
         spec.maelstrom = self.maelstrom(choices);

@@ -35,6 +35,9 @@ pub(crate) const MOMENTS: [Event; 5] = [
 /// The kinds of faults that `swarm.before-calls` lets wait for a system call.
 const BEFORE_CALLS: [Kind; 5] = [Kind::Crash, Kind::Kill, Kind::IoError, Kind::SyncError, Kind::NoSpace];
 
+/// The kinds of faults that `swarm.after-steps` lets wait for a step.
+const AFTER_STEPS: [Kind; 5] = [Kind::Crash, Kind::Kill, Kind::Wipe, Kind::Pause, Kind::Partition];
+
 /// How much the nodes show of their state. A swarm wastes no fault on a role or a moment that never shows.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Visibility {
@@ -69,8 +72,11 @@ pub(super) struct FaultPlanner<'a> {
 impl FaultPlanner<'_> {
     pub(super) fn plan(&self, specs: &[FaultSpec], swarm: Option<&SwarmSpec>) -> Vec<ScheduleEntry> {
         let entries = |spec: &FaultSpec| {
-            let before = spec.before;
-            self.occurrences(spec).into_iter().map(move |fault| ScheduleEntry::of_fault(fault, before))
+            let FaultSpec { before, awaits_step, .. } = *spec;
+            self.occurrences(spec).into_iter().map(move |fault| match awaits_step {
+                true => ScheduleEntry::AfterStep(fault),
+                false => ScheduleEntry::of_fault(fault, before),
+            })
         };
         let mut faults: Vec<ScheduleEntry> = specs.iter().flat_map(entries).collect();
         if let Some(swarm) = swarm {
@@ -153,6 +159,7 @@ impl FaultPlanner<'_> {
         let extremes = self.choices.make("swarm.extreme", &spec.extreme).0;
         let at_once = self.choices.make("swarm.at-once", &spec.at_once);
         let before_calls = self.choices.make("swarm.before-calls", &spec.before_calls).0;
+        let after_steps = self.choices.make("swarm.after-steps", &spec.after_steps).0;
         let (mut faults, mut waiting) = (Vec::new(), Vec::new());
         let strikes = |kind: &&Kind| match kind {
             Kind::Chance => false,
@@ -175,7 +182,9 @@ impl FaultPlanner<'_> {
             for number in 1.. {
                 let previous = at;
                 at = at + spec.every.draw(&mut stream("every", number));
-                let mut action = usual(*kind, &spec.lasts, false, &mut stream("action", number));
+                let awaits_step =
+                    AFTER_STEPS.contains(kind) && stream("after-step", number).random_bool(after_steps);
+                let mut action = usual(*kind, &spec.lasts, awaits_step, &mut stream("action", number));
                 if is_extreme {
                     make_extreme(&mut action);
                 }
@@ -200,6 +209,7 @@ impl FaultPlanner<'_> {
                     Some(fault) if waits => {
                         waiting.push(ScheduleEntry::BeforeCall { call: AwaitedCall::Rare, fault })
                     }
+                    Some(fault) if awaits_step => waiting.push(ScheduleEntry::AfterStep(fault)),
                     Some(fault) => faults.push(fault),
                     None => break,
                 }

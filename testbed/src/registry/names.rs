@@ -2,6 +2,7 @@
 
 use run::Named;
 use run::audit::AuditCheck;
+use run::stability::UNDER_LOSS;
 
 /// The client workloads.
 pub const WORKLOADS: &[Named] = run::workload::WORKLOADS;
@@ -33,7 +34,7 @@ pub(crate) const STABILITY: &str = "stability";
 
 /// Whether a monitor runs unless a scenario lists its own. The audit assumes more than every protocol guarantees.
 pub(crate) fn is_default_monitor(name: &str) -> bool {
-    name != STABILITY && AuditCheck::ALL.iter().all(|check| check.name() != name)
+    ![STABILITY, UNDER_LOSS].contains(&name) && AuditCheck::ALL.iter().all(|check| check.name() != name)
 }
 
 /// The invariants that are monitored during a run.
@@ -57,6 +58,10 @@ pub const MONITORS: &[Named] = &[
     Named { name: "states-equal", about: "replicas have the same state at the same applied index" },
     Named { name: STABILITY, about: "a leader with a quorum stays; a node without one starts no terms" },
     Named {
+        name: UNDER_LOSS,
+        about: "with `stability`: that leader also outlasts the loss of 15 % of messages",
+    },
+    Named {
         name: AuditCheck::AcknowledgedDurable.name(),
         about: "an acknowledged entry or vote is durable, and survives a restart",
     },
@@ -72,5 +77,25 @@ pub const MONITORS: &[Named] = &[
     Named {
         name: AuditCheck::ReadsConfirmed.name(),
         about: "a lease covers each read, or a majority has confirmed it since it arrived",
+    },
+    Named {
+        name: AuditCheck::VotesSound.name(),
+        about: "one vote an epoch, none for a shorter log, and a majority for each leader",
+    },
+    Named {
+        name: AuditCheck::LeasesBacked.name(),
+        about: "a majority has heard a lease's holder lately, and has elected no successor",
+    },
+    Named {
+        name: AuditCheck::ReplicaMoves.name(),
+        about: "placed replicas report truly, and none is deleted while it votes",
+    },
+    Named {
+        name: AuditCheck::StoredTransactions.name(),
+        about: "locks, records and moves keep each transaction atomic, and each snapshot whole",
+    },
+    Named {
+        name: AuditCheck::StoredTables.name(),
+        about: "stored rows keep their constraints, and indexes match them",
     },
 ];

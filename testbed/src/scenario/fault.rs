@@ -26,6 +26,7 @@ pub(crate) struct FaultSpec {
     pub(crate) name: String,
     pub(crate) schedule: FaultTiming,
     pub(crate) before: Option<AwaitedCall>,
+    pub(crate) awaits_step: bool,
     /// The action, with its draws not yet made.
     pub(crate) action: Action,
     /// Empty if the fault names no client.
@@ -60,6 +61,7 @@ pub(crate) struct SwarmSpec {
     pub(crate) at_once: Draw<u32>,
     pub(crate) extreme: Draw<Proportion>,
     pub(crate) before_calls: Draw<Proportion>,
+    pub(crate) after_steps: Draw<Proportion>,
 }
 
 /// Returns the valid faults, and reports errors for the others.
@@ -92,8 +94,19 @@ pub(super) fn check(
             require_commands("before", &name.span, bounds, problems);
             AwaitedCall::all().find(|call| call.name() == name.value.text)
         });
+        let after_step = fault.after_step.as_ref().filter(|given| given.value);
+        after_step.iter().for_each(|given| require_protocol("after-step", &given.span, bounds, problems));
+        let awaits_step = after_step.is_some();
         if let (Some(schedule), Some(action), true) = (schedule, action, fault.enabled) {
-            specs.push(FaultSpec { name, schedule, before, action, clients, span: fault.kind.span.clone() });
+            specs.push(FaultSpec {
+                name,
+                schedule,
+                before,
+                awaits_step,
+                action,
+                clients,
+                span: fault.kind.span.clone(),
+            });
         }
     }
     specs
@@ -152,6 +165,7 @@ fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Proble
     let belongs = [
         ("from", place(&fault.from), fault.every.is_some(), "a fault with `every`"),
         ("before", place(&fault.before), fault.when.is_none(), "a fault with `at` or `every`"),
+        ("after-step", place(&fault.after_step), fault.when.is_none(), "a fault with `at` or `every`"),
         ("probability", place(&fault.probability), fault.when.is_some(), "a fault with `when`"),
         ("at-most", place(&fault.at_most), fault.when.is_some(), "a fault with `when`"),
     ];
@@ -174,6 +188,13 @@ fn require_commands(key: &str, span: &Span, bounds: ScenarioBounds, problems: &m
     if !bounds.commands {
         let message = format!("`{key}` waits for a system call, and only a command makes those");
         problems.add_with_help::<()>(span.clone(), message, "add `cluster.command`, or leave it out");
+    }
+}
+
+fn require_protocol(key: &str, span: &Span, bounds: ScenarioBounds, problems: &mut ProblemList) {
+    if bounds.programs {
+        let message = format!("`{key}` waits for an entry of a protocol's log, and a program shows none");
+        problems.add_with_help::<()>(span.clone(), message, "leave it out");
     }
 }
 
@@ -361,6 +382,9 @@ pub(super) fn check_swarm(
     if swarm.before_calls.value.max().0 > 0.0 {
         require_commands("before-calls", &swarm.before_calls.span, bounds, problems);
     }
+    if swarm.after_steps.value.max().0 > 0.0 {
+        require_protocol("after-steps", &swarm.after_steps.span, bounds, problems);
+    }
     if swarm.every.value.min() < Duration::from_millis(1) {
         return problems.add(swarm.every.span.clone(), "an interval is at least 1ms");
     }
@@ -389,5 +413,6 @@ pub(super) fn check_swarm(
         at_once: swarm.at_once.value.0.clone(),
         extreme: swarm.extreme.0.clone(),
         before_calls: swarm.before_calls.value.0.clone(),
+        after_steps: swarm.after_steps.value.0.clone(),
     })
 }

@@ -75,7 +75,7 @@ pub(super) fn targets(
     bounds: ScenarioBounds,
     problems: &mut ProblemList,
 ) -> Option<Targets> {
-    let state_aware = fault.when.is_some();
+    let state_aware = fault.when.is_some() || fault.after_step.as_ref().is_some_and(|given| given.value);
     let targets = match &fault.target {
         None => None,
         Some(targets) => Some(check_targets(&targets.value.0, &targets.span, state_aware, bounds, problems)?),

@@ -212,6 +212,10 @@ section! {
         "collect-every" collect_every: Option<WithSpan<RandomizableField<Duration>>>,
         /// Share of transactions that clients abandon mid-commit.
         "leave" leave: RandomizableField<Proportion> = "0",
+        /// Most keys in one request of a commit, one page of a scan, or one batch of an index build. 0 keeps the large defaults.
+        "batch" batch: RandomizableField<u32> = "0",
+        /// Share of writes to the store that take effect, and are then retried, given up or sent again later.
+        "lost-answers" lost_answers: RandomizableField<Proportion> = "0",
     }
 
     /// A scheduler places each group on three of the servers, and each split founds a group.
@@ -420,6 +424,8 @@ section! {
         "from" from: Option<WithSpan<RandomizableField<Duration>>>,
         /// The system call of a command for which a timed fault then waits. Examples: `rename`, `sync-folder`, `rare`.
         "before" before: Option<WithSpan<ValidatedName<AwaitedCalls>>>,
+        /// Whether a timed fault then waits for a durable step of a protocol's group. A rare step is as likely as others.
+        "after-step" after_step: Option<WithSpan<bool>>,
         /// Node state that triggers the fault. Examples: `leader-elected`, `term >= 3 && leader == n1`.
         #[schemars(with = "Option<ConditionSchema>")]
         "when" when: Option<WithSpan<Predicate>>,
@@ -456,6 +462,8 @@ section! {
         "at-once" at_once: WithSpan<RandomizableField<u32>> = "3",
         /// Share of crashes, kills and disk errors that wait for a rare system call of a command.
         "before-calls" before_calls: WithSpan<RandomizableField<Proportion>> = "0",
+        /// Share of crashes, kills, wipes, pauses and partitions that wait for a durable step of a protocol's group.
+        "after-steps" after_steps: WithSpan<RandomizableField<Proportion>> = "0",
         /// Share of slowdowns that are extreme. Messages then arrive seconds late, or the leader alone gets very slow.
         "extreme" extreme: RandomizableField<Proportion> = "0",
         /// Share of the protocol's options drawn per seed. Options that `cluster.options` sets are not drawn.
@@ -470,7 +478,7 @@ section! {
         "staleness" staleness: Option<WithSpan<RandomizableField<Duration>>>,
         /// Step limit for the history checker.
         "steps" steps: RandomizableField<u64> = "20_000_000",
-        /// Invariants to monitor during the run. By default all but `stability` and those of the audit.
+        /// Invariants to monitor during the run. By default all but those of stability and of the audit.
         "monitors" monitors: Option<Vec<ValidatedName<Monitors>>>,
         /// Progress required after faults end. Off by default.
         "liveness" liveness: Option<WithSpan<Liveness>>,
@@ -482,7 +490,7 @@ section! {
         "all-nodes-serve" all_nodes_serve: bool = "false",
         /// Whether the first history violation ends the run.
         "stop-at-first" stop_at_first: bool = "false",
-        /// Whether to add the monitor `stability`.
+        /// Whether to add the monitors `stability` and `stability-under-loss`.
         "stability" stability: bool = "false",
         /// Whether to add the monitors of the audit. They assume quorums that are majorities.
         "audit" audit: bool = "false",

@@ -75,6 +75,9 @@ const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
     ("query-result", FindingKind::Safety, None),
     ("unique", FindingKind::Safety, None),
     ("index", FindingKind::Safety, None),
+    ("statement", FindingKind::Safety, None),
+    ("stored-transactions", FindingKind::Safety, None),
+    ("stored-tables", FindingKind::Safety, None),
     // Invariants of replicas.
     ("one-leader-per-term", FindingKind::Safety, Some("Two leaders in one term")),
     ("log-matching", FindingKind::Safety, Some("Logs differ at the same index and term")),
@@ -92,6 +95,9 @@ const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
     ("membership-of-log", FindingKind::Safety, None),
     ("leases-disjoint", FindingKind::Safety, None),
     ("reads-confirmed", FindingKind::Safety, None),
+    ("votes-sound", FindingKind::Safety, None),
+    ("leases-backed", FindingKind::Safety, None),
+    ("replica-moves", FindingKind::Safety, None),
     // Programs and commands.
     ("assertion", FindingKind::Assertion, Some("An assertion failed")),
     ("asserts", FindingKind::Assertion, Some("An assertion failed")),

@@ -86,6 +86,14 @@ pub struct RunResult {
 }
 
 impl RunResult {
+    /// Adds lines to the evidence of the run's violation, if it has one.
+    pub fn add_evidence(&mut self, lines: Vec<String>) {
+        if let Ending::Violation(violation) = &mut self.ending {
+            violation.evidence.extend(lines);
+            self.report.verdict = self.ending.clone().into();
+        }
+    }
+
     /// Treats a limit of the guests like a limit of the run. Where such a run stops depends on the real machine.
     ///
     /// # Errors

@@ -29,15 +29,15 @@ use crate::history::progress::OperationProgress;
 use crate::history::records::{Records, SharedRecords};
 use crate::measure::Sample;
 use crate::measure::counts::Operations;
-use crate::nemesis::{CallTraps, Nemesis, SharedAlarms, SystemFeeds, Wake};
+use crate::nemesis::{AppliedEntry, CallTraps, Nemesis, SharedAlarms, StepTraps, SystemFeeds, Wake};
 use crate::observe;
 use crate::report::limit::{self, Ask, Exceeded, Unfinished};
 use crate::report::measurements::Measurements;
 use crate::report::panics;
 use crate::report::{Ending, Fired, Latency, Report, Violation};
-use crate::spec::RunSpec;
+use crate::spec::{RunSpec, ScheduleEntry};
 use crate::watch::coverage::Coverage;
-use crate::watch::{Alert, Surroundings, Watch};
+use crate::watch::{Alert, Step, StepListener, Surroundings, Watch};
 
 /// How often a system is asked whether it still [needs overtime](SystemUnderTest::needs_overtime).
 const OVERTIME_STEP: Duration = Duration::from_millis(10);
@@ -61,6 +61,8 @@ pub struct Harness<M> {
     pub alarms: SharedAlarms,
     /// The faults that wait for a system call.
     pub(crate) traps: Rc<RefCell<CallTraps>>,
+    /// The faults that wait for a step.
+    steps: Rc<RefCell<StepTraps>>,
     /// The clients of the world, with the operators.
     pub(crate) clients: u16,
     pub(crate) recorder: Recorder,
@@ -142,6 +144,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             records,
             alarms,
             traps: Rc::default(),
+            steps: Rc::default(),
             clients: config.clients,
             recorder,
             coverage,
@@ -168,7 +171,10 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let (spec, world, records, alarms) =
             (Rc::clone(&self.spec), self.world.clone(), Rc::clone(&self.records), Rc::clone(&self.alarms));
         let (recorder, coverage) = (self.recorder.clone(), self.coverage.clone());
+        let steps = Rc::clone(&self.steps);
+        let awaits_steps = spec.schedule.iter().any(|entry| matches!(entry, ScheduleEntry::AfterStep(_)));
         move |group| {
+            let on_step = awaits_steps.then(|| step_listener(&steps, &world));
             let (alarms, clock, world) = (Rc::clone(&alarms), world.clone(), world.clone());
             let alarm = Box::new(move |alert| {
                 match alert {
@@ -191,6 +197,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             )
             .observed_by(&recorder, &coverage);
             watch.cover(|replicas| replicas.founded_by(spec.founders()));
+            if let Some(listener) = on_step {
+                watch.on_step(listener);
+            }
             watch
         }
     }
@@ -218,7 +227,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let (alarms, traps) = (Rc::clone(&self.alarms), Rc::clone(&self.traps));
         let (records, recorder) = (Rc::clone(&self.records), self.recorder.clone());
         let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
-        let feeds = SystemFeeds { alarms, traps, lock_holders };
+        let feeds = SystemFeeds { alarms, traps, steps: Rc::clone(&self.steps), lock_holders };
         let mut nemesis = Nemesis::of_spec(&self.spec, model, drift_bound, feeds, recorder, &system);
         let mut expectations = MetricSnapshots::schedule(&self.spec, &system);
         let clock = self.world.clone();
@@ -477,6 +486,20 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             violated_at,
         })
     }
+}
+
+/// Wakes the nemesis for a fault that waits for a step.
+fn step_listener<M: Clone + Hash + WireSize + 'static>(
+    traps: &Rc<RefCell<StepTraps>>,
+    world: &World<M>,
+) -> StepListener {
+    let (traps, world) = (Rc::clone(traps), world.clone());
+    Box::new(move |step| {
+        let Step { node, group, index, .. } = *step;
+        if let Some(fault) = traps.borrow_mut().on_step(AppliedEntry { node, group, index }, step.shape()) {
+            world.schedule(world.now(), Wake::Fault(fault).encode());
+        }
+    })
 }
 
 /// The time by which a scheduler must have replaced the last server that stopped. Old damage on a disk can stop a server

@@ -16,6 +16,7 @@ use contract::kv::{Op, Ret};
 use contract::{History, OpId, Time};
 use timeline::{Blame, Recorder};
 
+use crate::history::contested::{KeyAction, contested_keys};
 use crate::history::records::{Records, TransactionHistory};
 use crate::report::limit::{Ask, Exceeded};
 use crate::report::{Ending, Violation};
@@ -233,7 +234,7 @@ fn transactions(records: &mut Records, level: Level) -> Ending {
     }
 }
 
-fn isolation_finding<A: Debug>(
+fn isolation_finding<A: Debug + KeyAction>(
     anomaly: &Anomaly,
     level: Level,
     transactions: &[Transaction<A>],
@@ -251,7 +252,11 @@ fn isolation_finding<A: Debug>(
         let blame = Blame::of_anomaly(level.name(), anomaly, index);
         timeline.blame(blame);
     });
-    anomaly_finding(anomaly, level, |number| line(number, &transactions[number as usize]))
+    let mut violation =
+        anomaly_finding(anomaly, level, |number| line(number, &transactions[number as usize]));
+    let involved = anomaly.transactions.iter().map(|number| &transactions[*number as usize]);
+    violation.subjects.contested = Some(contested_keys(involved));
+    violation
 }
 
 /// The evidence is the anomaly's explanation, one clause per line, followed by a `line` for each of its transactions.

@@ -1,6 +1,7 @@
 //! The history of a run: what its clients saw, and the judgement on it.
 
 mod calls;
+mod contested;
 pub(crate) mod judge;
 pub(crate) mod live_keys;
 pub(crate) mod lock_holders;

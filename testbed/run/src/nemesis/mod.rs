@@ -7,7 +7,8 @@
 //!
 //! 1. `testbed/src/scenario/fault.rs` checks a fault's keys against its kind and builds an `Action` (`plan/fault.rs`).
 //!    `testbed/src/planning/schedule.rs` draws the open choices from the seed. A swarm becomes ordinary planned faults
-//!    too. A timed fault may then wait for a system call of a command (`traps.rs`).
+//!    too. A timed fault may then wait for a system call of a command (`traps.rs`), or for an applied entry
+//!    (`steps.rs`).
 //! 2. `plan/target.rs` resolves targets to nodes. Random targets of timed faults are drawn with the spec. Roles such as
 //!    `@leader` are resolved when the fault strikes. `clients.rs` resolves the clients among the targets.
 //! 3. `fault_limit.rs` withholds faults that exceed what the protocol declares to survive.
@@ -26,6 +27,7 @@
 mod clients;
 mod fault_limit;
 mod requests;
+mod steps;
 mod strike;
 mod target;
 mod timed;
@@ -55,6 +57,7 @@ use crate::spec::plan::{
 use crate::spec::{RunSpec, ScheduleEntry};
 use clients::{ClientResolver, LockHolderQuery};
 use fault_limit::{FaultLimiter, FaultRefusalReason};
+pub(crate) use steps::{AppliedEntry, StepTraps};
 pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
 pub(crate) use traps::CallTraps;
 
@@ -90,6 +93,7 @@ pub struct Nemesis {
     begun: u32,
     alarms: SharedAlarms,
     traps: Rc<RefCell<CallTraps>>,
+    steps: Rc<RefCell<StepTraps>>,
     /// Per fault: how many chances it had, and how often it fired.
     chances: BTreeMap<u32, (u64, u32)>,
     /// Per condition and node: how often it was reached.
@@ -108,6 +112,7 @@ pub struct Nemesis {
 pub(crate) struct SystemFeeds {
     pub(crate) alarms: SharedAlarms,
     pub(crate) traps: Rc<RefCell<CallTraps>>,
+    pub(crate) steps: Rc<RefCell<StepTraps>>,
     pub(crate) lock_holders: LockHolderQuery,
 }
 
@@ -118,7 +123,7 @@ impl Nemesis {
         spec: &RunSpec,
         model: FailureModel,
         drift_bound: Option<u32>,
-        SystemFeeds { alarms, traps, lock_holders }: SystemFeeds,
+        SystemFeeds { alarms, traps, steps, lock_holders }: SystemFeeds,
         recorder: Recorder,
         system: &dyn FaultTarget,
     ) -> Self {
@@ -150,6 +155,7 @@ impl Nemesis {
             begun: 0,
             alarms,
             traps,
+            steps,
             chances: BTreeMap::new(),
             reached: BTreeMap::new(),
             reboots: 0,
@@ -167,9 +173,9 @@ impl Nemesis {
         &self.fired
     }
 
-    /// The kinds of the faults that are in force.
-    pub(crate) fn in_force(&self) -> impl Iterator<Item = Kind> {
-        self.in_force.values().flatten().map(|fault| fault.kind)
+    /// The faults that are in force, each with its kind.
+    pub(crate) fn in_force(&self) -> impl Iterator<Item = (Kind, &Fault)> {
+        self.in_force.values().flatten().map(|active| (active.kind, &active.fault))
     }
 
     /// Every membership that may be in force.
@@ -360,7 +366,7 @@ impl Nemesis {
         mut draws: ChaCha8Rng,
         system: &mut dyn FaultTarget,
     ) {
-        let action = self.resolve(&fault.action, cause, &mut draws, system);
+        let action = self.resolve(&fault.action, cause.map(|cause| cause.node), &mut draws, system);
         let because = cause.map_or_else(|| format!("at {}", system.now()), Cause::to_string);
         self.execute(fault, action, (because, cause), system);
     }
@@ -409,7 +415,7 @@ impl Nemesis {
     fn resolve(
         &self,
         action: &Action,
-        cause: Option<&Cause>,
+        subject: Option<NodeId>,
         draws: &mut ChaCha8Rng,
         system: &dyn FaultTarget,
     ) -> Action {
@@ -423,7 +429,7 @@ impl Nemesis {
             let now = Roles {
                 leader: system.leader(),
                 up: (1..=self.nodes).map(NodeId).filter(|node| system.is_up(*node)).collect(),
-                subject: cause.map(|cause| cause.node),
+                subject,
             };
             let cast = Cast { nodes: self.nodes, zones: &self.zones, now: Some(&now) };
             action.aim = action.aim.resolved(cast, draws);

@@ -1,9 +1,10 @@
-//! The entries of the schedule that have a time. A fault may then still wait for a set-up, or for a system call.
+//! The entries of the schedule that have a time. A fault may then still wait for a set-up, a system call or a step.
 
 use std::time::Duration;
 
 use rand::Rng;
 
+use super::steps::AppliedEntry;
 use super::traps::Trap;
 use super::{FaultTarget, Nemesis, Wake};
 use crate::spec::ScheduleEntry;
@@ -20,6 +21,7 @@ impl Nemesis {
             _ if system.is_being_set_up() => self.postpone(id, system),
             ScheduleEntry::Fault(fault) => self.fire_remainder(fault, system),
             ScheduleEntry::BeforeCall { call, fault } => self.wait_or_fire(&fault, call, system),
+            ScheduleEntry::AfterStep(fault) => self.await_step_or_fire(&fault, system),
         }
     }
 
@@ -45,6 +47,21 @@ impl Nemesis {
             }
         }
         self.fire(&fault, None, self.draws(&fault, 0), system);
+    }
+
+    /// Such a fault wakes the nemesis twice: at its time, and after its step.
+    fn await_step_or_fire(&mut self, fault: &PlannedFault, system: &mut dyn FaultTarget) {
+        let mut draws = self.draws(fault, 0);
+        let sprung = self.steps.borrow_mut().take_sprung(fault.id);
+        match sprung {
+            Some(_) if self.quiet => {}
+            Some(AppliedEntry { node, group, index }) => {
+                let action = self.resolve(&fault.action, Some(node), &mut draws, system);
+                let because = format!("after {node} applied index {index} of {group}");
+                self.execute(fault, action, (because, None), system);
+            }
+            None => self.steps.borrow_mut().set(fault.id, draws.random()),
+        }
     }
 
     /// Such a fault wakes the nemesis twice: at its time, and when the call springs its trap.

@@ -17,6 +17,11 @@ use crate::spec::plan::{AwaitedCall, Kind};
 /// Added to each count. Without it, the first of several new steps would always spring the trap.
 const HEAD_START: u64 = 5;
 
+/// Whether the trap with this key springs at an occurrence of a step. `serial` numbers the occurrences of all steps.
+pub(super) fn is_drawn(key: u64, serial: u64, occurrence: u64) -> bool {
+    u64::from(philox(key, serial, 0)[0]).is_multiple_of(occurrence + HEAD_START)
+}
+
 /// A fault that waits.
 pub(crate) struct Trap {
     pub(super) fault: u32,
@@ -58,12 +63,10 @@ impl CallTraps {
         let previous = self.latest.insert((node, thread), shape.clone());
         let count = self.counts.entry((node, previous, shape)).or_default();
         (*count, self.calls) = (*count + 1, self.calls + 1);
-        let is_drawn =
-            |trap: &Trap| u64::from(philox(trap.key, self.calls, 0)[0]) % (*count + HEAD_START) == 0;
         let position = self.waiting.iter().position(|trap| {
             (trap.nodes.is_empty() || trap.nodes.contains(&node))
                 && trap.call.admits(trap.kind, call)
-                && (trap.call != AwaitedCall::Rare || is_drawn(trap))
+                && (trap.call != AwaitedCall::Rare || is_drawn(trap.key, self.calls, *count))
         })?;
         let fault = self.waiting.remove(position).fault;
         self.sprung.insert(fault, format!("before {node}'s {call} of {path}"));

@@ -26,7 +26,7 @@ pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
 pub use self::ending::{Ending, Violation};
 use self::limit::Unfinished;
-pub use self::subjects::{DataLoss, LossCause, Subjects};
+pub use self::subjects::{ContestedKeys, DataLoss, LossCause, Subjects};
 pub use self::warning::RunWarning;
 use crate::measure::counts::Seen;
 pub use crate::measure::counts::{Availability, Operations, Storage, TransactionCounts};

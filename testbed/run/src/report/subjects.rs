@@ -22,6 +22,21 @@ pub struct Subjects {
     /// The losses on commands' disks that may have caused it.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub losses: Vec<DataLoss>,
+    /// The keys on which the transactions of an anomaly meet.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub contested: Option<ContestedKeys>,
+}
+
+/// The keys that one transaction of an anomaly writes and another uses.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct ContestedKeys {
+    /// Whether they name lists. Otherwise they name registers.
+    pub are_lists: bool,
+    /// Their numbers in the history.
+    pub numbers: BTreeSet<u64>,
+    /// The last return of those transactions.
+    pub until: Time,
 }
 
 impl Subjects {

@@ -20,6 +20,7 @@ mod sql;
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::num::NonZeroU32;
 use std::time::Duration;
 
 use checker::Consistency;
@@ -76,6 +77,12 @@ pub struct RunSpec {
     /// If given, each group of that store is on three of the servers. Otherwise every server has every group.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub placement: Option<PlacementSpec>,
+    /// The share of writes to that store whose answer is lost or whose request is repeated, 0 to 1.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub lost_answers: f64,
+    /// The most keys in one request, page or batch of that store's clients. By default they are large.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub batch_keys: Option<NonZeroU32>,
     /// If given, clients run their transactions as SQL.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sql: Option<SqlSpec>,
@@ -222,6 +229,8 @@ impl RunSpec {
             key_accesses: Vec::new(),
             transactions: None,
             placement: None,
+            lost_answers: 0.0,
+            batch_keys: None,
             sql: None,
             maelstrom: None,
             only: None,
@@ -265,7 +274,6 @@ impl RunSpec {
         self.schedule.sort_by_key(|entry| entry.time().unwrap_or(Time::FAR));
     }
 
-    /// About how many operations clients will invoke. The estimate is at most a million, because the budget of events may
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
     pub fn has_overtime(&self) -> bool {
         self.read_back.at_end || self.call_model().is_some()
@@ -281,6 +289,7 @@ impl RunSpec {
         self.read_back.at_end && self.call_model().is_none()
     }
 
+    /// About how many operations clients will invoke. The estimate is at most a million, because the budget of events may
     /// end the run early.
     pub fn expected_operations(&self) -> usize {
         let seconds = self.until.since(Time::ZERO).as_secs_f64();

@@ -19,6 +19,8 @@ pub enum ScheduleEntry {
         /// The fault. Its time is the start of the wait.
         fault: PlannedFault,
     },
+    /// A timed fault that then waits for a durable step of any replica group. A rare step is as likely as a frequent one.
+    AfterStep(PlannedFault),
     /// The run continues with another seed.
     Branch {
         /// Identifies the entry, as [`PlannedFault::id`] does.
@@ -54,6 +56,7 @@ impl ScheduleEntry {
     pub fn id(&self) -> u32 {
         match self {
             Self::Fault(PlannedFault { id, .. })
+            | Self::AfterStep(PlannedFault { id, .. })
             | Self::BeforeCall { fault: PlannedFault { id, .. }, .. }
             | Self::Branch { id, .. } => *id,
         }
@@ -63,6 +66,7 @@ impl ScheduleEntry {
     pub fn set_id(&mut self, new: u32) {
         match self {
             Self::Fault(PlannedFault { id, .. })
+            | Self::AfterStep(PlannedFault { id, .. })
             | Self::BeforeCall { fault: PlannedFault { id, .. }, .. }
             | Self::Branch { id, .. } => *id = new,
         }
@@ -72,9 +76,10 @@ impl ScheduleEntry {
     pub fn time(&self) -> Option<Time> {
         match self {
             Self::Fault(PlannedFault { trigger: Trigger::At(at), .. })
+            | Self::AfterStep(PlannedFault { trigger: Trigger::At(at), .. })
             | Self::BeforeCall { fault: PlannedFault { trigger: Trigger::At(at), .. }, .. }
             | Self::Branch { branch: Branch { at, .. }, .. } => Some(*at),
-            Self::Fault(_) | Self::BeforeCall { .. } => None,
+            Self::Fault(_) | Self::AfterStep(_) | Self::BeforeCall { .. } => None,
         }
     }
 
@@ -82,20 +87,27 @@ impl ScheduleEntry {
     pub fn time_mut(&mut self) -> Option<&mut Time> {
         match self {
             Self::Fault(PlannedFault { trigger: Trigger::At(at), .. })
+            | Self::AfterStep(PlannedFault { trigger: Trigger::At(at), .. })
             | Self::BeforeCall { fault: PlannedFault { trigger: Trigger::At(at), .. }, .. }
             | Self::Branch { branch: Branch { at, .. }, .. } => Some(at),
-            Self::Fault(_) | Self::BeforeCall { .. } => None,
+            Self::Fault(_) | Self::AfterStep(_) | Self::BeforeCall { .. } => None,
         }
     }
 
     /// The fault, if the entry is one.
     pub fn fault(&self) -> Option<&PlannedFault> {
-        if let Self::Fault(fault) | Self::BeforeCall { fault, .. } = self { Some(fault) } else { None }
+        match self {
+            Self::Fault(fault) | Self::AfterStep(fault) | Self::BeforeCall { fault, .. } => Some(fault),
+            Self::Branch { .. } => None,
+        }
     }
 
     /// The fault for changing it, if the entry is one.
     pub fn fault_mut(&mut self) -> Option<&mut PlannedFault> {
-        if let Self::Fault(fault) | Self::BeforeCall { fault, .. } = self { Some(fault) } else { None }
+        match self {
+            Self::Fault(fault) | Self::AfterStep(fault) | Self::BeforeCall { fault, .. } => Some(fault),
+            Self::Branch { .. } => None,
+        }
     }
 
     /// The branch, if the entry is one.

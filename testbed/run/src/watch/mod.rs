@@ -4,32 +4,35 @@
 pub mod audit;
 pub mod coverage;
 mod losses;
+mod milestones;
 pub mod monitor;
+mod observer;
 mod placement;
 mod replica_progress;
 pub mod stability;
+mod step;
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::figure::Figure;
-use contract::placement::Assignment;
+use contract::placement::{Assignment, ReplicaReport};
 use contract::{
-    Address, Batch, Control, Effect, Entry, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId,
-    Observer, OpId, Profile, Rejection, Replica, RequestId, Role, Time, Token, View, WireSize,
+    Effect, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId, OpId, Profile, Replica, Role, Time,
+    View, WireSize,
 };
-use smallvec::SmallVec;
 use timeline::{Detail, Recorder, Timeline};
 
-use self::audit::Audit;
+use self::audit::{Audit, AuditCheck};
 use self::coverage::{Coverage, GroupCoverage};
 use self::losses::LostWriteDetector;
+use self::milestones::{Milestone, Milestones};
 use self::monitor::{Breach, Monitor, MonitorSet};
 use self::placement::PlacementMonitor;
 use self::replica_progress::GroupProgress;
 use self::stability::{Connectivity, StabilityMonitor};
+pub use self::step::{Step, StepEffect, StepListener};
 use crate::history::order::{OperationOrder, RequestOf};
 use crate::history::records::Records;
 pub use crate::measure::counts::Seen;
@@ -38,8 +41,6 @@ use crate::report::{Finding, Violation};
 use crate::spec::RunSpec;
 use crate::spec::plan::{Event, Predicate};
 
-/// How many lost writes a finding names.
-const LOSSES_MAX: usize = 5;
 /// The view of a node that has not recovered its state yet.
 const UNSEEN: View = View {
     role: Role::Recovering,
@@ -67,12 +68,16 @@ struct GroupMonitoringState<R: Replica> {
     views: Vec<View>,
     /// Per node.
     loss_detectors: Vec<LostWriteDetector<R>>,
-    /// The latest [`LOSSES_MAX`] acknowledged writes that crashes took, oldest first.
+    /// The latest few acknowledged writes that crashes took, oldest first.
     losses: Vec<String>,
     /// `None` if the order is not collected.
     order: Option<OperationOrder>,
     progress: GroupProgress,
     placement: Option<PlacementMonitor>,
+    /// Per node.
+    milestones: Vec<Milestones>,
+    /// The index of the latest membership that any node has applied.
+    membership_index: Index,
 }
 
 /// Watches all replicas of a run.
@@ -87,6 +92,8 @@ pub struct Watch<R: Replica> {
     recorder: Option<Recorder>,
     coverage: Option<RefCell<GroupCoverage>>,
     audit: Option<RefCell<Audit<R>>>,
+    audits_moves: bool,
+    step_listeners: RefCell<Vec<StepListener>>,
 }
 
 /// An event that the nemesis must handle at once.
@@ -132,6 +139,8 @@ impl<R: Replica> Watch<R> {
             order: None,
             progress: GroupProgress::default(),
             placement: None,
+            milestones: (0..nodes).map(|_| Milestones::default()).collect(),
+            membership_index: Index::ZERO,
         };
         Self {
             group,
@@ -143,6 +152,8 @@ impl<R: Replica> Watch<R> {
             recorder: None,
             coverage: None,
             audit: None,
+            audits_moves: AuditCheck::ReplicaMoves.is_among(monitors),
+            step_listeners: RefCell::default(),
         }
     }
 
@@ -153,11 +164,33 @@ impl<R: Replica> Watch<R> {
         Self { recorder: observe::of_events(recorder), coverage, ..self }
     }
 
-    /// Adds the checks of the [audit] that a spec names. A placed group has none.
+    /// Adds the checks of the [audit] that a spec names. Those of a log do not apply to a placed group.
     #[must_use]
     pub fn audited(self, spec: &RunSpec, profile: &Profile<R::Timer>) -> Self {
         let audit = Audit::new(&spec.checks.monitors, profile, spec.world.nodes.into(), spec.founders());
         Self { audit: audit.filter(|_| spec.placement.is_none()).map(RefCell::new), ..self }
+    }
+
+    /// Makes the audit judge leases. `suspicion` is the shortest silence after which a follower suspects its leader.
+    pub fn audit_leases(&self, suspicion: Duration) {
+        let nodes = self.state.borrow().views.len();
+        self.audit.iter().for_each(|audit| audit.borrow_mut().judge_leases(suspicion, nodes));
+    }
+
+    /// Passes each of the group's steps to a listener, until the watch is closed.
+    pub fn on_step(&self, listener: StepListener) {
+        self.step_listeners.borrow_mut().push(listener);
+    }
+
+    #[inline]
+    fn announce(&self, node: NodeId, index: Index, effect: StepEffect<'_>) {
+        let step = Step { node, group: self.group, index, effect };
+        self.step_listeners.borrow().iter().for_each(|listener| listener(&step));
+    }
+
+    /// A node's latest restart, truncation, snapshot and membership: a time and a sentence each.
+    pub fn milestones(&self, node: NodeId) -> Vec<(Time, String)> {
+        self.state.borrow().milestones.get(node.slot()).map_or_else(Vec::new, |it| it.describe(node))
     }
 
     #[inline]
@@ -213,6 +246,21 @@ impl<R: Replica> Watch<R> {
         if let Err(breach) = monitor.assigned(assignment.replica) {
             self.report_violation(&mut state.finding, placement::NAME, breach);
         }
+    }
+
+    /// Checks the report of a placed replica to its scheduler, if the run audits moves.
+    pub fn reported(&self, report: &ReplicaReport) {
+        let state = &mut *self.state.borrow_mut();
+        if let Some(Err(breach)) =
+            state.placement.as_ref().filter(|_| self.audits_moves).map(|it| it.reported(report))
+        {
+            self.report_violation(&mut state.finding, AuditCheck::ReplicaMoves.name(), breach);
+        }
+    }
+
+    /// Describes a move of a placed replica that has not advanced since a time, if the run audits moves.
+    pub fn stalled_move(&self, since: Time) -> Option<String> {
+        self.state.borrow().placement.as_ref().filter(|_| self.audits_moves)?.stalled_move(since)
     }
 
     /// Whether a placed replica has applied a command.
@@ -328,6 +376,7 @@ impl<R: Replica> Watch<R> {
     /// Drops the callbacks to break a reference cycle: they hold the world, whose tasks hold this watch.
     pub fn close(&self) {
         *self.world.borrow_mut() = None;
+        self.step_listeners.take();
     }
 
     fn raise(&self, alert: Alert) {
@@ -410,7 +459,10 @@ impl<R: Replica> Watch<R> {
             }
             acts = true;
         }
-        state.seen.logs_truncated += u64::from(cuts && self.log == LogShape::Chain);
+        if cuts && self.log == LogShape::Chain {
+            state.seen.logs_truncated += 1;
+            state.milestones[node.slot()].add(self.now(), Milestone::Truncation(before.last, after.last));
+        }
         acts
     }
 
@@ -426,162 +478,5 @@ impl<R: Replica> Watch<R> {
         // the timeline could then blame that event's node.
         self.record(|timeline, _| timeline.blame(violation.blame()));
         first.get_or_insert(violation);
-    }
-}
-
-impl<R: Replica> Observer<R> for Watch<R> {
-    fn started(&self, node: NodeId, view: &View, recovered: &[R::Record], applied: Mark) {
-        self.record(|timeline, at| timeline.started(at, (node, self.group), (view, self.log), recovered));
-        self.note(node, || Detail::Started(applied));
-        {
-            let state = &mut *self.state.borrow_mut();
-            self.set_applied(state, node, applied.index);
-            state.views[node.slot()] = *view;
-            let loss = state.loss_detectors[node.slot()].started(node, view, recovered);
-            self.cover(|replicas| replicas.started(node, view, loss.is_some()));
-            loss.iter().for_each(|loss| self.note(node, || Detail::Lost(Rc::new(loss.clone()))));
-            state.losses.extend(loss);
-            state.losses.drain(..state.losses.len().saturating_sub(LOSSES_MAX));
-        }
-        self.check_monitors(|monitor| monitor.started(node, view, recovered));
-        self.audit(|audit| audit.started(node, view, recovered, applied));
-    }
-
-    fn inspect(&self, node: NodeId, replica: &R, view: &View, effects: &[Effect<R>]) {
-        self.audit(|audit| audit.stepped(node, replica, view, effects));
-    }
-
-    fn receives(&self, node: NodeId, from: NodeId) {
-        self.audit.iter().for_each(|audit| audit.borrow_mut().receives(node, from));
-    }
-
-    fn reads(&self, node: NodeId, request: RequestId) {
-        self.audit.iter().for_each(|audit| audit.borrow_mut().reads(node, request));
-    }
-
-    fn stepped(&self, node: NodeId, before: &View, after: &View, effects: &[Effect<R>]) {
-        self.record(|timeline, at| timeline.stepped(at, (node, self.group), after, effects));
-        // Fast path for heartbeats: an event that only sends messages and arms timers cannot break an invariant.
-        if !self.count_effects(node, before, after, effects) && before == after {
-            return;
-        }
-        self.state.borrow_mut().loss_detectors[node.slot()].stepped(after, effects);
-        self.check_monitors(|monitor| monitor.stepped(node, before, after, effects));
-        self.cover(|replicas| replicas.stepped(node, before, after, effects));
-        if (before.role, before.epoch) != (after.role, after.epoch) {
-            let state = &mut *self.state.borrow_mut();
-            if let Err(breach) = state.stability.stepped(self.now(), node, before, after) {
-                self.report_violation(&mut state.finding, stability::NAME, breach);
-            }
-        }
-        let elected =
-            after.role == Role::Leader && (before.role != Role::Leader || before.epoch != after.epoch);
-        if elected || before.role == Role::Leader && after.role != Role::Leader {
-            self.count_leadership(node, after, elected);
-        }
-        if self.awaited.is_empty() {
-            return;
-        }
-        self.state.borrow_mut().views[node.slot()] = *after;
-        let mut events = SmallVec::<[Event; 8]>::new();
-        if elected {
-            events.push(Event::LeaderElected);
-        }
-        for effect in effects {
-            match effect {
-                Effect::Persist { records, .. } if records.iter().any(JournalRecord::is_hard_state) => {
-                    events.push(Event::HardStateWritePending);
-                }
-                Effect::Commit(_) if after.role == Role::Leader => events.push(Event::LeaderAboutToCommit),
-                Effect::Install { .. } => events.push(Event::SnapshotInstalling),
-                _ => {}
-            }
-        }
-        self.reach(node, before, after, &events);
-    }
-
-    fn durable(&self, node: NodeId, token: Token) {
-        self.record(|timeline, at| timeline.durable(at, (node, self.group), token));
-        self.cover(|replicas| replicas.durable(node, token));
-        self.audit.iter().for_each(|audit| audit.borrow_mut().durable(node, token));
-        self.state.borrow_mut().loss_detectors[node.slot()].durable(token);
-    }
-
-    fn writes(&self, node: NodeId, index: Index, batch: &Batch) {
-        self.cover(|replicas| replicas.writes(node, index, batch));
-        self.state.borrow_mut().progress.writes(index, batch);
-        self.check_monitors(|monitor| {
-            monitor.writes(node, index, batch);
-            Ok(())
-        });
-    }
-
-    fn holds(&self, node: NodeId, index: Index, families: &[Vec<(Vec<u8>, Vec<u8>)>]) {
-        self.check_monitors(|monitor| monitor.holds(node, index, families));
-    }
-
-    fn applied(&self, node: NodeId, entry: &Entry) {
-        {
-            let state = &mut *self.state.borrow_mut();
-            state.seen.entries_applied += 1;
-            self.set_applied(state, node, entry.mark.index);
-            if let Some(order) = &mut state.order {
-                order.applied(entry);
-            }
-            if let Some(Err(breach)) = state.placement.as_mut().map(|monitor| monitor.applied(entry)) {
-                self.report_violation(&mut state.finding, placement::NAME, breach);
-            }
-        }
-        self.check_monitors(|monitor| monitor.applied(node, entry));
-    }
-
-    fn queried(&self, _node: NodeId, client: Address, seq: u64, at: Index) {
-        if let Some(order) = &mut self.state.borrow_mut().order {
-            order.queried(client, seq, at);
-        }
-    }
-
-    fn controlled(&self, node: NodeId, control: &Control, result: Result<(), Rejection>) {
-        match result {
-            Ok(()) => self.state.borrow_mut().seen.count_done(control),
-            Err(why) => {
-                // An operator asks every group of a server, so most requests reach a follower.
-                let is_leader = !matches!(why, Rejection::NotLeader { .. } | Rejection::Stopped);
-                if is_leader && matches!(control, Control::Transfer { .. }) {
-                    self.state.borrow_mut().failed_transfers += 1;
-                }
-                self.note(node, || Detail::Refuses(Rc::new(format!("{control} ({why})"))));
-            }
-        }
-    }
-
-    fn installed(&self, node: NodeId, snapshot: Mark) {
-        {
-            let state = &mut *self.state.borrow_mut();
-            state.seen.snapshots_installed += 1;
-            self.note(node, || Detail::Installed(snapshot, state.logs[node.slot()].0));
-            self.set_applied(state, node, snapshot.index);
-        }
-        self.check_monitors(|monitor| monitor.installed(node, snapshot));
-    }
-
-    fn engine_changed(&self, node: NodeId, figure: &dyn Fn() -> Option<Figure>) {
-        self.record(|timeline, at| timeline.sample_engine(at, (node, self.group), figure));
-    }
-
-    fn deleted(&self, node: NodeId, replica: NodeId) {
-        self.went_down(node);
-        let state = &mut *self.state.borrow_mut();
-        state.loss_detectors[node.slot()] = LostWriteDetector::new(self.log);
-        state.logs[node.slot()] = (Index::ZERO, Index::ZERO);
-        state.placement.iter_mut().for_each(|monitor| monitor.deleted(replica));
-        self.cover(|replicas| replicas.deleted(node));
-    }
-
-    fn stopped(&self, node: NodeId) {
-        let reached = self.conditions_reached_by(node, Event::NodeStopped);
-        self.went_down(node);
-        self.raise(Alert::Stopped(node));
-        reached.for_each(|index| self.raise(Alert::Reached(index, node)));
     }
 }

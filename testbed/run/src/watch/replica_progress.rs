@@ -21,11 +21,11 @@ pub(crate) struct GroupProgress {
 }
 
 impl GroupProgress {
-    /// A node is about to write the effects of an entry.
+    /// A node is about to write the effects of an entry. Returns whether it is the first.
     #[inline]
-    pub(crate) fn writes(&mut self, index: Index, batch: &Batch) {
+    pub(crate) fn writes(&mut self, index: Index, batch: &Batch) -> bool {
         if index <= self.applied {
-            return;
+            return false;
         }
         self.applied = index;
         for change in &batch.changes {
@@ -41,6 +41,7 @@ impl GroupProgress {
                 }
             }
         }
+        true
     }
 
     #[inline]

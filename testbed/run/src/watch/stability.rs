@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use contract::{Epoch, NodeId, Role, Time, View};
+use sim::fault::Fault;
 
 use crate::nemesis::Nemesis;
 use crate::spec::plan::{Kind, Length};
@@ -15,6 +16,11 @@ use crate::watch::monitor::Breach;
 
 /// The monitor's name.
 pub const NAME: &str = "stability";
+/// The name that extends the monitor to links which lose some messages.
+pub const UNDER_LOSS: &str = "stability-under-loss";
+
+/// A leader must outlast the loss of this share of messages, in parts per million.
+const LOSS_PPM_MAX: u32 = 150_000;
 
 /// How many depositions or futile elections under unchanged faults make a finding.
 const TIMES: u32 = 4;
@@ -36,10 +42,26 @@ impl Connectivity {
     /// Computes the connectivity under the active faults. `reaches` returns whether two nodes are up, and the link from
     /// the first to the second works.
     pub fn under_faults(nemesis: &Nemesis, nodes: u16, reaches: impl Fn(NodeId, NodeId) -> bool) -> Self {
-        // Require a stable leader only if every active fault is a partition or a restart. Other faults may
-        // legitimately cause any number of elections.
-        let is_clean =
-            nemesis.in_force().all(|kind| kind == Kind::Partition || kind.info().length == Length::Restart);
+        Self::tolerating(0, nemesis, nodes, reaches)
+    }
+
+    /// The same, but a node also counts as connected while links lose a few messages.
+    pub fn under_loss(nemesis: &Nemesis, nodes: u16, reaches: impl Fn(NodeId, NodeId) -> bool) -> Self {
+        Self::tolerating(LOSS_PPM_MAX, nemesis, nodes, reaches)
+    }
+
+    fn tolerating(
+        loss_ppm: u32,
+        nemesis: &Nemesis,
+        nodes: u16,
+        reaches: impl Fn(NodeId, NodeId) -> bool,
+    ) -> Self {
+        // Other faults than partitions, restarts and a small loss may rightly cause any number of elections.
+        let harm = |(kind, fault): (Kind, &Fault)| match fault {
+            Fault::Loss(loss) => Some(loss.ppm.max(1)),
+            _ => (kind == Kind::Partition || kind.info().length == Length::Restart).then_some(0),
+        };
+        let is_clean = nemesis.in_force().map(harm).sum::<Option<u32>>().is_some_and(|ppm| ppm <= loss_ppm);
         let (nodes, memberships) = ((1..=nodes).map(NodeId), nemesis.memberships());
         let is_connected = |node: &NodeId| {
             let talks = |other| reaches(*node, other) && reaches(other, *node);

@@ -76,6 +76,8 @@ workloads! {
         => Transactions { draw: Generator::registers, recorded: Some(Registers), form: Sql(Table::Entries) };
     "hermitage" "Hermitage's cases of isolation, played in SQL by three clients"
         => Transactions { draw: Generator::nothing, recorded: Some(Lists), form: Sql(Table::Cases) };
+    "constraints" "SQL with duplicates, failing statements and reads of own writes"
+        => Transactions { draw: Generator::nothing, recorded: None, form: Sql(Table::Things) };
     "echo" "Maelstrom: each request gets its payload back"
         => Calls { create: calls::stateless::echo, model: "echo" };
     "unique-ids" "Maelstrom: nodes generate ids that never repeat"

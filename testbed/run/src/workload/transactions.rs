@@ -14,7 +14,7 @@ use super::table::{FAMILIES, Family};
 use super::{Arrival, Operation, Workload};
 use crate::history::records::{Recorded, SharedRecords, TransactionActions};
 use crate::history::written::WrittenKey;
-use crate::report::Finding;
+use crate::report::{ContestedKeys, Finding};
 use crate::spec::RunSpec;
 use crate::spec::plan::{TransactionPlan, WorkloadPlan, key_name};
 
@@ -322,6 +322,13 @@ fn account_name(index: u32) -> Bytes {
 
 pub(super) fn register_name(index: u32) -> Bytes {
     [&key_name(index)[..], b"r"].concat().into()
+}
+
+impl ContestedKeys {
+    /// The name of one of them in a store, if the transactions ran on its keys.
+    pub fn name_of(&self, number: u64) -> Option<Bytes> {
+        u32::try_from(number).ok().map(if self.are_lists { key_name } else { register_name })
+    }
 }
 
 impl TransactionProgram {

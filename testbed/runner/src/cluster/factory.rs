@@ -24,7 +24,7 @@ const CHUNK_BYTES: usize = 64 * 1024;
 /// How many requests may wait at one node.
 const WAITING_REQUESTS: usize = 10_000;
 
-type WatchFactory<R> = Box<dyn Fn(GroupId) -> Watch<R>>;
+pub(super) type WatchFactory<R> = Box<dyn Fn(GroupId) -> Watch<R>>;
 
 /// One watch for each group. A split adds one.
 pub(super) struct Watches<R: Replica> {

@@ -1,6 +1,7 @@
 //! The servers and clients of a protocol, as a system under test.
 
 mod census;
+mod evidence;
 mod factory;
 mod tail;
 
@@ -12,6 +13,7 @@ use contract::{
 };
 use node::{HostError, HostStats};
 use protocols::any::{self, AnyReplica};
+use run::audit::AuditCheck;
 use run::limit::{Ask, Unfinished};
 use run::measure::Sample;
 use run::nemesis::{FaultTarget, Nemesis, SharedAlarms, Stop, Wake};
@@ -20,12 +22,12 @@ use run::plan::{Event as NodeEvent, Kind};
 use run::records::{Records, SharedRecords};
 use run::report::{Ending, FindingKind, Storage, Violation};
 use run::stability::{self, Connectivity};
-use run::watch::{Seen, Watch};
+use run::watch::{Seen, Step, StepEffect, Watch};
 use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
 use sim::fault::Fault;
 use sim::{Event, Injected, SimEnv, World};
 
-use self::factory::{ServerFactory, Watches};
+use self::factory::{ServerFactory, WatchFactory, Watches};
 use self::tail::QuietTail;
 use crate::client_env::ClientEnv;
 use crate::clients::AnyClient;
@@ -35,6 +37,7 @@ use crate::notes;
 use crate::service::AnyService;
 use crate::sql::SqlTier;
 use crate::transaction::StoreMetadata;
+use crate::transaction::monitor::StoreMonitor;
 use crate::transaction::operator::maintenance_tasks;
 
 /// A packet between a protocol's servers and clients.
@@ -145,6 +148,9 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
             Event::Message { to: Address::Node(node), from, message } => {
                 if let Packet::Request { request, .. } = &message {
                     self.minority.asked(node, request.client, request.seq);
+                    for report in request.op.replica_reports() {
+                        self.watches.of(report.group).reported(report);
+                    }
                 }
                 if self.names_input {
                     self.deliver_and_name(node, from, message);
@@ -207,11 +213,12 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
             let links: Vec<bool> =
                 nodes().flat_map(|from| nodes().map(move |to| reaches(from, to))).collect();
             let reaches = |from: NodeId, to: NodeId| links[from.slot() * self.servers.len() + to.slot()];
-            self.watches.of(GroupId(0)).set_connectivity(Connectivity::under_faults(
-                nemesis,
-                self.spec.world.nodes,
-                reaches,
-            ));
+            let connectivity =
+                match self.spec.checks.monitors.iter().any(|name| name == stability::UNDER_LOSS) {
+                    true => Connectivity::under_loss(nemesis, self.spec.world.nodes, reaches),
+                    false => Connectivity::under_faults(nemesis, self.spec.world.nodes, reaches),
+                };
+            self.watches.of(GroupId(0)).set_connectivity(connectivity);
         }
     }
 
@@ -433,14 +440,16 @@ pub fn run<R: Replica>(
     context: RunContext,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    // To report which message caused a violation, a run must clone every message. Cloning is slow, so it is on only in
-    // traced or recorded runs. If a replica reports a violation in another run, repeat that run with cloning on, unless
-    // the run is part of a hunt.
+    // To name the message that caused a violation, a run must clone every message. To show the past of an anomaly's keys,
+    // it must follow the store. Both are slow, so only a traced or recorded run does them. Another run is repeated for its
+    // violation, unless it is part of a hunt.
     let (is_watched, is_hunted) = (context.is_watched(), context.coverage.is_on());
     let mut repeat = RunContext::default();
     repeat.keep_history = context.keep_history;
     let result = run_once::<R>(spec, protocol.clone(), context, is_watched, exceeded)?;
-    if !is_about_input(&result.ending) || is_watched || is_hunted {
+    let lacks_keys = result.ending.violation().is_some_and(|it| it.subjects.contested.is_some())
+        && !AuditCheck::StoredTransactions.is_among(&spec.checks.monitors);
+    if !(is_about_input(&result.ending) || lacks_keys) || is_watched || is_hunted {
         return Ok(result);
     }
     let named = run_once::<R>(spec, protocol, repeat, true, exceeded).ok();
@@ -466,11 +475,36 @@ fn watch_flushes<R: Replica>(world: &World<PacketOf<R>>, watch: Rc<Watch<R>>, al
     });
 }
 
+fn watch_factory<R: Replica>(
+    harness: &Harness<PacketOf<R>>,
+    protocol: &R::Options,
+    monitor: Option<Rc<StoreMonitor>>,
+) -> WatchFactory<R> {
+    let profile = R::profile(protocol);
+    let (create, spec, world) =
+        (harness.watches(profile.log), Rc::clone(&harness.spec), harness.world.clone());
+    // Only a protocol with leases relies on its clocks.
+    let suspicion = protocol.suspicion().filter(|_| protocol.clock_drift_bound().is_some());
+    Box::new(move |group| {
+        let watch = create(group).audited(&spec, &profile);
+        suspicion.iter().for_each(|silence| watch.audit_leases(*silence.start()));
+        if let Some(monitor) = monitor.clone() {
+            let world = world.clone();
+            watch.on_step(Box::new(move |step: &Step<'_>| {
+                if let StepEffect::Changes(batch) = step.effect {
+                    monitor.on_changes(world.now(), group, batch);
+                }
+            }));
+        }
+        watch
+    })
+}
+
 fn run_once<R: Replica>(
     spec: &RunSpec,
     protocol: R::Options,
     context: RunContext,
-    names_input: bool,
+    explains: bool,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
     let profile = R::profile(&protocol);
@@ -480,9 +514,8 @@ fn run_once<R: Replica>(
     let harness = Harness::new(spec, context, operators, || None);
     notes::begin::<R>(recorder, &harness.world, spec);
     let groups = spec.transactions.as_ref().map_or(1, |transactions| 1 + transactions.groups());
-    let (watch, audited) = (harness.watches(profile.log), Rc::clone(&harness.spec));
-    let watches =
-        Rc::new(Watches::new(groups, Box::new(move |group| watch(group).audited(&audited, &profile))));
+    let monitor = StoreMonitor::new(spec, explains, SqlTier::table_layout(spec), &harness.records);
+    let watches = Rc::new(Watches::new(groups, watch_factory::<R>(&harness, &protocol, monitor.clone())));
     if spec.conditions().iter().any(|condition| condition.mentions(NodeEvent::EngineFlushPending)) {
         watch_flushes(&harness.world, watches.of(GroupId(0)), Rc::clone(&harness.alarms));
     }
@@ -493,14 +526,14 @@ fn run_once<R: Replica>(
     if !profile.retries_are_safe {
         harness.world.exclude_old_requests();
     }
-    let store = spec.transactions.clone().map(StoreMetadata::new);
+    let store = spec.transactions.clone().map(|layout| StoreMetadata::new(layout, monitor.clone()));
     let cluster = ProtocolCluster::<R> {
         sql: SqlTier::new(&harness.spec, store.as_ref(), &harness.records),
         store,
         spec: Rc::clone(&harness.spec),
         must_be_stable: protocol.is_stable()
             && spec.checks.monitors.iter().any(|name| name == stability::NAME),
-        names_input,
+        names_input: explains,
         input: None,
         factory: Rc::new(ServerFactory {
             spec: Rc::clone(&harness.spec),
@@ -511,7 +544,7 @@ fn run_once<R: Replica>(
         }),
         failure_model: profile.failures,
         world: harness.world.clone(),
-        watches,
+        watches: Rc::clone(&watches),
         servers: (0..spec.world.nodes).map(|_| None).collect(),
         minority: RequestsToMinority::default(),
         tail: QuietTail::default(),
@@ -521,5 +554,9 @@ fn run_once<R: Replica>(
         retries_are_safe: profile.retries_are_safe,
         records: Rc::clone(&harness.records),
     };
-    harness.run(cluster, exceeded)
+    let mut result = harness.run(cluster, exceeded)?;
+    if let Some(violation) = result.ending.violation() {
+        result.add_evidence(evidence::of(violation, &watches, monitor.as_deref()));
+    }
+    Ok(result)
 }

@@ -1,6 +1,6 @@
 //! The cluster in the quiet tail: the members that stay behind, the requests that are refused, and each server's state.
 
-use contract::{GroupId, Index, NodeId, Rejection, Replica};
+use contract::{GroupId, Index, NodeId, Rejection, Replica, Time};
 use run::nemesis::FaultTarget;
 
 use super::ProtocolCluster;
@@ -37,7 +37,7 @@ impl QuietTail {
 
 /// A member or a membership change that is behind.
 pub(super) struct Laggard {
-    /// `None` for a membership change.
+    /// `None` for a membership change or a move.
     pub(super) node: Option<NodeId>,
     pub(super) description: String,
 }
@@ -45,7 +45,18 @@ pub(super) struct Laggard {
 impl<R: Replica> ProtocolCluster<R> {
     pub(super) fn first_laggard(&self) -> Option<Laggard> {
         let targets = self.tail.targets.iter().flatten();
-        (0..).map(GroupId).zip(targets).find_map(|(group, target)| self.laggard_of(group, *target))
+        let laggard =
+            (0..).map(GroupId).zip(targets).find_map(|(group, target)| self.laggard_of(group, *target));
+        laggard.or_else(|| Some(Laggard { node: None, description: self.unfinished_move()? }))
+    }
+
+    /// A scheduler may begin a move of a replica at any time, so such a move only has to advance.
+    fn unfinished_move(&self) -> Option<String> {
+        let patience = self.spec.checks.liveness?.after_heal / 2;
+        let since = Time::ZERO + self.world.now().since(Time::ZERO + patience);
+        let of_replica = || self.watches.all().iter().find_map(|watch| watch.stalled_move(since));
+        let of_region = || self.store.as_ref()?.monitor.as_ref()?.unfinished_move();
+        of_region().or_else(|| (since >= self.spec.quiet_from).then(of_replica)?)
     }
 
     fn laggard_of(&self, group: GroupId, target: Index) -> Option<Laggard> {

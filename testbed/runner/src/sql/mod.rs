@@ -23,6 +23,7 @@ use self::client::SqlClientMachine;
 use self::server::SqlServer;
 use crate::service::{AnyAnswer, AnyRequest};
 use crate::transaction::StoreMetadata;
+use crate::transaction::monitor::TableLayout;
 
 type AnyPacket<M> = Packet<M, AnyRequest, AnyAnswer>;
 
@@ -38,6 +39,14 @@ pub(crate) struct SqlTier {
 }
 
 impl SqlTier {
+    /// `None` if the run has no SQL clients.
+    pub(crate) fn table_layout(spec: &RunSpec) -> Option<TableLayout> {
+        spec.sql.as_ref().map(|_| TableLayout {
+            fault: |pairs| ::sql::audit_tables(pairs).err().map(|error| error.message),
+            is_key_of_number: ::sql::is_key_of_number,
+        })
+    }
+
     /// `None` if the run has no SQL clients.
     pub(crate) fn new(
         spec: &Rc<RunSpec>,

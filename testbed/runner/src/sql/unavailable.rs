@@ -7,10 +7,15 @@ use run::RunSpec;
 use run::records::SharedRecords;
 
 use crate::transaction::StoreMetadata;
+use crate::transaction::monitor::TableLayout;
 
 pub(crate) enum SqlTier {}
 
 impl SqlTier {
+    pub(crate) fn table_layout(_: &RunSpec) -> Option<TableLayout> {
+        None
+    }
+
     pub(crate) fn new(spec: &Rc<RunSpec>, _: Option<&Rc<StoreMetadata>>, _: &SharedRecords) -> Option<Self> {
         assert!(spec.sql.is_none(), "SQL clients need the feature `sql`");
         None

@@ -14,7 +14,7 @@
 //!
 //! `store.rs` gives the library its environment. Clients (`client.rs`) record transactions beside operations
 //! (`run::records`), and the run passes them to `checker::isolation`. Account totals, the order of timestamps and
-//! leftover locks (`audit.rs`) are checked separately.
+//! leftover locks (`audit.rs`) are checked separately. `monitor.rs` checks the stored state.
 //!
 //! # Maintenance
 //!
@@ -30,7 +30,7 @@
 //!
 //! Any request may be retried or duplicated. The transaction's timestamps make it idempotent, so groups keep no
 //! sessions. Every replica evaluates a request when it applies it, so no service has state in memory that a new leader
-//! would miss.
+//! would miss. `lost_answers.rs` provokes such repeats.
 //!
 //! `bugs.rs` holds the planted bugs of operators.
 
@@ -39,6 +39,8 @@ mod balance;
 mod bugs;
 pub(crate) mod client;
 mod collect;
+mod lost_answers;
+pub(crate) mod monitor;
 mod mover;
 pub(crate) mod operator;
 pub(crate) mod store;

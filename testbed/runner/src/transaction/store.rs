@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use contract::{Bugs, ClientId, GroupId, Time};
 use protocols::percolator::{Ret, StoreOp, StoreRet, Timestamp};
-use rand::Rng;
+use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
 use run::RunSpec;
 use run::plan::{self, TransactionPlan};
@@ -19,19 +19,22 @@ use transaction::{
     ClusterLink, CommitMode, Database, Environment, Event, Isolation, Link, LocalBoxFuture, Options,
 };
 
+use super::lost_answers::ForgetfulLink;
+use super::monitor::{AuditedLink, StoreMonitor};
 use crate::client_env::Env;
 use crate::transport::SimTransport;
 
 /// The state that all clients and operators of a store share.
 pub(crate) struct StoreMetadata {
     pub(crate) layout: TransactionPlan,
+    pub(crate) monitor: Option<Rc<StoreMonitor>>,
     /// The latest timestamp that the oracle gave to any client. Only the check of the oracle reads it.
     latest_timestamp: Cell<Timestamp>,
 }
 
 impl StoreMetadata {
-    pub(crate) fn new(layout: TransactionPlan) -> Rc<Self> {
-        Rc::new(Self { layout, latest_timestamp: Cell::new(Timestamp::ZERO) })
+    pub(crate) fn new(layout: TransactionPlan, monitor: Option<Rc<StoreMonitor>>) -> Rc<Self> {
+        Rc::new(Self { layout, monitor, latest_timestamp: Cell::new(Timestamp::ZERO) })
     }
 }
 
@@ -63,18 +66,33 @@ impl StoreClient {
     /// Opens the store over a link. The draws are for its pauses.
     pub(crate) fn over(
         link: Rc<ClusterLink>,
-        (env, draws): (Env, ChaCha8Rng),
+        (env, mut draws): (Env, ChaCha8Rng),
         spec: &RunSpec,
         store: &Rc<StoreMetadata>,
         records: &SharedRecords,
         watch: impl FnOnce(Rc<dyn Link>) -> Rc<dyn Link>,
     ) -> Self {
         let (store, records) = (Rc::clone(store), Rc::clone(records));
+        let mut checked: Rc<dyn Link> = Rc::new(OracleCheck {
+            link: Rc::clone(&link),
+            store: Rc::clone(&store),
+            records: Rc::clone(&records),
+        });
+        if let Some(monitor) = store.monitor.clone() {
+            checked = Rc::new(AuditedLink { link: checked, monitor });
+        }
+        if spec.lost_answers > 0.0 {
+            checked = Rc::new(ForgetfulLink {
+                link: checked,
+                env: Rc::clone(&env),
+                share: spec.lost_answers,
+                quiet_from: spec.quiet_from,
+                draws: ChaCha8Rng::from_rng(&mut draws).into(),
+            });
+        }
         let world = Rc::new(SimEnvironment { env, draws: draws.into(), records: Rc::clone(&records) });
-        let checked =
-            OracleCheck { link: Rc::clone(&link), store: Rc::clone(&store), records: Rc::clone(&records) };
-        let options = options(&store.layout, spec.bugs);
-        let database = Database::new(world, watch(Rc::new(checked)), store.layout.regions(), options);
+        let options = options(&store.layout, spec);
+        let database = Database::new(world, watch(checked), store.layout.regions(), options);
         Self { database, link, store, bugs: spec.bugs, records }
     }
 }
@@ -84,7 +102,7 @@ pub(crate) fn lifetime_of_transactions(spec: &RunSpec) -> Duration {
     spec.workloads.iter().map(|workload| workload.timeout).max().expect("a spec has at least one workload")
 }
 
-fn options(layout: &TransactionPlan, bugs: Bugs) -> Options {
+fn options(layout: &TransactionPlan, spec: &RunSpec) -> Options {
     let mut options = Options::default();
     options.mode = match layout.mode {
         plan::CommitMode::Optimistic => CommitMode::Optimistic,
@@ -94,8 +112,9 @@ fn options(layout: &TransactionPlan, bugs: Bugs) -> Options {
     };
     options.isolation = if layout.serializable() { Isolation::Serializable } else { Isolation::Snapshot };
     options.lock_ttl = layout.lock_ttl;
-    options.scan_page = NonZeroU32::MAX;
-    options.bugs = bugs;
+    options.scan_page = spec.batch_keys.unwrap_or(NonZeroU32::MAX);
+    options.batch_keys = spec.batch_keys.and_then(|keys| keys.try_into().ok()).unwrap_or(options.batch_keys);
+    options.bugs = spec.bugs;
     options
 }
 

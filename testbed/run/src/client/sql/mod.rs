@@ -22,9 +22,11 @@ use self::failure::SqlFailure;
 use super::clock::Clock;
 use super::{Client, Driver, Failure, TimeoutRule, Turn};
 use crate::history::records::{SharedRecords, TransactionActions};
+use crate::report::Violation;
 use crate::spec::plan::TransactionPlan;
 use crate::spec::{RunSpec, SqlSpec};
-use crate::workload::sql::program::{Completion, Meaning, Program, Rows, line};
+use crate::workload::sql::model::{Mismatch, NOT_NULL_VIOLATION, Statement, TableModel, UNIQUE_VIOLATION};
+use crate::workload::sql::program::{Completion, Meaning, Program, Rows, Step, line};
 use crate::workload::sql::statements::ProgramGenerator;
 
 /// The machine of one client.
@@ -61,7 +63,8 @@ pub async fn run_client(
         spec.sql.clone().zip(spec.transactions.as_ref()).expect("a run with SQL has transactions");
     let programs = ProgramGenerator::new(&spec, me, &records);
     let mut client = SqlClient {
-        begin: format!("BEGIN ISOLATION LEVEL {}", isolation_level(&sql, store)),
+        begin: format!("BEGIN ISOLATION LEVEL {}", isolation_level(&sql, store, &programs)),
+        checks_snapshot_for_duplicates: spec.system.commands.is_none(),
         set_up: Some(programs.set_up()),
         nodes: spec.world.nodes,
         node: NodeId((me.0 - 1) % spec.world.nodes + 1),
@@ -76,8 +79,8 @@ pub async fn run_client(
     Driver { machine, me, spec, records }.run(Box::new(programs), &mut client).await;
 }
 
-fn isolation_level(sql: &SqlSpec, store: &TransactionPlan) -> &'static str {
-    match (sql.is_read_committed, store.serializable()) {
+fn isolation_level(sql: &SqlSpec, store: &TransactionPlan, programs: &ProgramGenerator) -> &'static str {
+    match (sql.is_read_committed && !programs.needs_snapshot(), store.serializable()) {
         (true, _) => "READ COMMITTED",
         (false, false) => "REPEATABLE READ",
         (false, true) => "SERIALIZABLE",
@@ -104,6 +107,8 @@ struct SqlClient {
     records: SharedRecords,
     sql: SqlSpec,
     begin: String,
+    /// The built-in servers do. Others may look at the latest rows.
+    checks_snapshot_for_duplicates: bool,
     /// The statements that create the workload's table, until the client knows that it exists.
     set_up: Option<String>,
     nodes: u16,
@@ -222,8 +227,13 @@ impl SqlClient {
         if !changes_schema {
             self.query(connection, &self.begin, false).await?;
         }
-        for step in &program.steps {
+        let mut model = TableModel::default();
+        for (number, step) in program.steps.iter().enumerate() {
             self.machine.sleep_until(due + step.offset).await;
+            if let Meaning::Modelled(statement) = &step.meaning {
+                self.run_modelled(connection, &program.steps[..=number], statement, &mut model).await?;
+                continue;
+            }
             let rows = self.query(connection, &step.text, changes_schema).await?;
             step.record(&rows, actions).map_err(|finding| SqlFailure::Violation(finding.into()))?;
             self.records.borrow_mut().index_builds += u64::from(matches!(step.meaning, Meaning::BuildsIndex));
@@ -236,12 +246,54 @@ impl SqlClient {
         Ok(())
     }
 
+    /// Runs the last of a transaction's steps so far, which is `statement`.
+    async fn run_modelled(
+        &self,
+        connection: &mut Connection,
+        steps: &[Step],
+        statement: &Statement,
+        model: &mut TableModel,
+    ) -> Result<(), SqlFailure> {
+        let text = statement.to_string();
+        let result = match self.send(connection, &text).await {
+            Err(QueryError::Server { code, .. })
+                if [UNIQUE_VIOLATION, NOT_NULL_VIOLATION].contains(&&*code) =>
+            {
+                Err(code)
+            }
+            other => Ok(other.map_err(|error| SqlFailure::of(error, &text, statement.changes_schema()))?),
+        };
+        let before = model.clone();
+        match (model.judge(statement, result.as_ref().map_err(String::as_str)), result) {
+            (Ok(()), Ok(_)) => Ok(()),
+            (Ok(()), Err(code)) => {
+                // The transaction has failed, so this must roll it back (PostgreSQL's manual, "Transactions").
+                self.query(connection, "COMMIT", false).await?;
+                Err(SqlFailure::Aborted(format!("SQLSTATE {code}: a statement broke a constraint")))
+            }
+            (Err(Mismatch::Uniqueness(_)), _) if !self.checks_snapshot_for_duplicates => {
+                Err(SqlFailure::Aborted("a concurrent transaction changed a unique value".to_owned()))
+            }
+            (Err(Mismatch::Uniqueness(message) | Mismatch::Other(message)), result) => {
+                let mut evidence = Vec::from_iter(steps.iter().map(|step| step.text.clone()));
+                evidence.extend(result.iter().flatten().map(|row| format!("returned: {}", line(row))));
+                evidence
+                    .extend(before.lines().map(|row| format!("the table before the last statement: {row}")));
+                Err(SqlFailure::Violation(Violation::new("statement", message).with_evidence(evidence)))
+            }
+        }
+    }
+
     async fn query(
         &self,
         connection: &mut Connection,
         text: &str,
         changes_schema: bool,
     ) -> Result<Rows, SqlFailure> {
+        self.send(connection, text).await.map_err(|error| SqlFailure::of(error, text, changes_schema))
+    }
+
+    async fn send(&self, connection: &mut Connection, text: &str) -> Result<Rows, QueryError> {
         let recorder = self.records.borrow().recorder();
         let note = |detail: &dyn Fn() -> Detail| {
             recorder.with(|timeline| timeline.note(self.machine.now(), (self.me, GroupId(0)), detail()));
@@ -249,7 +301,7 @@ impl SqlClient {
         note(&|| Detail::Statement(Rc::new(text.to_owned())));
         let result = connection.query(text).await;
         note(&|| Detail::StatementResult(Rc::new(describe(&result, &connection.tag))));
-        result.map_err(|error| SqlFailure::of(error, text, changes_schema))
+        result
     }
 }
 

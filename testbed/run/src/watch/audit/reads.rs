@@ -65,20 +65,19 @@ impl ReadAudit {
         contacts.reads.insert(request, now);
     }
 
-    pub(super) fn check_lease(
-        &mut self,
-        node: NodeId,
-        replica: &impl Replica,
-        view: &View,
-    ) -> Result<(), Breach> {
+    /// Whether the node's current event is a message or a read. Only then does its lease count.
+    pub(super) fn take_input(&mut self, node: NodeId) -> bool {
+        std::mem::take(&mut self.nodes[node.slot()].has_input)
+    }
+
+    pub(super) fn check_lease(&mut self, node: NodeId, holds_lease: bool, view: &View) -> Result<(), Breach> {
         // An election alone does no harm. In Multi-Paxos, an outdated membership can elect a leader that decides nothing.
         if view.role == Role::Leader && view.commit > self.commit {
             self.led = self.led.max(Some((view.epoch, node)));
         }
         self.commit = self.commit.max(view.commit);
-        let has_input = std::mem::take(&mut self.nodes[node.slot()].has_input);
         match self.led {
-            Some((epoch, leader)) if epoch > view.epoch && has_input && replica.holds_lease() => {
+            Some((epoch, leader)) if epoch > view.epoch && holds_lease => {
                 let message = format!(
                     "{node} holds a lease in {}, although {leader} has committed in {epoch}",
                     view.epoch

@@ -1,6 +1,8 @@
 //! Transactions as SQL. A *program* is a list of statements, each with its meaning for the checker.
 
+mod constraints;
 mod hermitage;
+pub(crate) mod model;
 pub(crate) mod program;
 pub(crate) mod statements;
 

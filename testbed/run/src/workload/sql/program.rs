@@ -8,7 +8,8 @@ use std::time::Duration;
 
 use checker::isolation::{lists, registers};
 
-use crate::history::records::TransactionActions;
+use super::model::Statement;
+use crate::history::records::{Recorded, TransactionActions};
 use crate::report::Finding;
 use crate::workload::Operation;
 
@@ -30,8 +31,8 @@ const UNIQUE: usize = 2;
 const SOURCE: usize = 4;
 
 pub(crate) struct Program {
-    /// Whether the column `v` holds lists. Otherwise it holds registers.
-    pub(crate) has_lists: bool,
+    /// The content of the column `v`. `None` if the isolation checker does not see the table.
+    pub(crate) recorded: Option<Recorded>,
     pub(crate) steps: Vec<Step>,
     pub(crate) completion: Completion,
     /// As [`Step::offset`].
@@ -42,7 +43,7 @@ pub(crate) struct Program {
 pub(crate) enum Completion {
     Commit,
     Rollback,
-    /// Each step changes the schema, and is a transaction of its own.
+    /// Each step changes the schema or fails, and is a transaction of its own.
     Autocommit,
 }
 
@@ -56,6 +57,10 @@ pub(crate) struct Step {
 pub(crate) enum Meaning {
     Nothing,
     BuildsIndex,
+    /// The statement must break a constraint.
+    Fails,
+    /// The [model](super::model) predicts the result.
+    Modelled(Statement),
     /// Appends to a list, or writes a register.
     Writes {
         key: u64,
@@ -83,6 +88,11 @@ impl Operation for Program {
 
     fn name(&self) -> &'static str {
         match self.completion {
+            Completion::Autocommit
+                if self.steps.iter().any(|step| matches!(step.meaning, Meaning::Fails)) =>
+            {
+                "rollback"
+            }
             Completion::Autocommit => "schema change",
             Completion::Rollback => "rollback",
             Completion::Commit if self.is_write() => "read-write",
@@ -91,16 +101,18 @@ impl Operation for Program {
     }
 
     fn is_write(&self) -> bool {
+        let changes = |step: &Step| matches!(&step.meaning, Meaning::Modelled(it) if it.is_change());
         self.written_keys().next().is_some()
+            || self.completion == Completion::Commit && self.steps.iter().any(changes)
     }
 }
 
 impl Program {
     pub(crate) fn no_actions(&self) -> TransactionActions {
-        match (self.completion, self.has_lists) {
-            (Completion::Autocommit, _) => TransactionActions::Other,
-            (_, true) => TransactionActions::Lists(Vec::new()),
-            (_, false) => TransactionActions::Registers(Vec::new()),
+        match (self.completion, self.recorded) {
+            (Completion::Autocommit, _) | (_, None) => TransactionActions::Other,
+            (_, Some(Recorded::Lists)) => TransactionActions::Lists(Vec::new()),
+            (_, Some(_)) => TransactionActions::Registers(Vec::new()),
         }
     }
 
@@ -140,10 +152,14 @@ impl Step {
     pub(crate) fn record(&self, rows: &Rows, actions: &mut TransactionActions) -> Result<(), Finding> {
         let all = Vec::from_iter(rows.iter().map(Vec::as_slice));
         let checked = match &self.meaning {
-            Meaning::Nothing | Meaning::BuildsIndex | Meaning::Writes { .. } => {
+            Meaning::Nothing | Meaning::BuildsIndex | Meaning::Modelled(_) | Meaning::Writes { .. } => {
                 self.record_write(actions);
                 Ok(())
             }
+            Meaning::Fails => Err(Breach {
+                check: "statement",
+                message: "a statement stored a unique value twice".to_owned(),
+            }),
             Meaning::Reads(keys) => record_reads(keys, &all, actions),
             Meaning::ReadsDescending(keys) => record_reads(keys, &all, actions).and(check_descending(&all)),
             Meaning::SumsAccounts { keys, total } => {

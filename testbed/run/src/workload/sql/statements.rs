@@ -10,9 +10,10 @@ use rand::Rng;
 use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
+use super::constraints::{self, StatementDraws};
 use super::hermitage::Role;
 use super::program::{Completion, Meaning, Program, Step};
-use crate::history::records::SharedRecords;
+use crate::history::records::{Recorded, SharedRecords};
 use crate::history::written::WrittenKey;
 use crate::spec::RunSpec;
 use crate::workload::retirement::Retirement;
@@ -38,11 +39,13 @@ pub(crate) enum Table {
     Entries,
     /// The lists of the workload `hermitage`.
     Cases,
+    /// The table of the workload `constraints`. It has neither `k` nor `v`.
+    Things,
 }
 
 impl Table {
     fn name(self) -> &'static str {
-        ["lists", "registers", "accounts", "items", "entries", "cases"][self as usize]
+        ["lists", "registers", "accounts", "items", "entries", "cases", "things"][self as usize]
     }
 
     fn has_lists(self) -> bool {
@@ -54,7 +57,9 @@ impl Table {
     }
 
     pub(super) fn program(self, steps: Vec<Step>, completion: Completion) -> Program {
-        Program { has_lists: self.has_lists(), steps, completion, completion_offset: Duration::ZERO }
+        let recorded = if self.has_lists() { Recorded::Lists } else { Recorded::Registers };
+        let recorded = (self != Self::Things).then_some(recorded);
+        Program { recorded, steps, completion, completion_offset: Duration::ZERO }
     }
 
     pub(super) fn read(self, number: u64) -> Step {
@@ -95,6 +100,7 @@ enum Source {
     /// The transactions of the key-value workloads.
     Transactions(Box<TransactionGenerator>),
     Hermitage(Role),
+    Constraints,
 }
 
 /// Generates one client's programs. No program depends on the outcome of an earlier one.
@@ -117,6 +123,7 @@ impl ProgramGenerator {
             super::table_of(&workload.kind).expect("validation refuses other workloads for SQL clients");
         let source = match table {
             Table::Cases => Source::Hermitage(Role::of(spec, me)),
+            Table::Things => Source::Constraints,
             _ => Source::Transactions(Box::new(TransactionGenerator::new(spec.seed, me, workload, store))),
         };
         let draws = Keys::new(spec.seed).stream(Purpose::new("statements"), u64::from(me.0));
@@ -128,12 +135,18 @@ impl ProgramGenerator {
         (0..self.keys).map(|number| self.table.key(number)).collect()
     }
 
+    /// Whether the programs can be judged only if all their statements read one snapshot.
+    pub(crate) fn needs_snapshot(&self) -> bool {
+        self.table == Table::Things
+    }
+
     /// The statements that create the table.
     pub(crate) fn set_up(&self) -> String {
         let columns = match self.table {
             Table::Lists | Table::Items | Table::Cases => "k bigint PRIMARY KEY, v text, c bigint",
             Table::Registers => "k bigint PRIMARY KEY, v bigint",
             Table::Accounts => "k bigint PRIMARY KEY, v bigint, balance bigint",
+            Table::Things => constraints::COLUMN_DEFINITIONS,
             Table::Entries => {
                 "id bigint PRIMARY KEY, k bigint NOT NULL UNIQUE, v bigint, u bigint UNIQUE, g bigint"
             }
@@ -152,6 +165,11 @@ impl ProgramGenerator {
         self.drawn += 1;
         let transactions = match &mut self.source {
             Source::Hermitage(role) => return role.next_round(),
+            Source::Constraints => {
+                let (steps, completion) =
+                    StatementDraws { draws: &mut self.draws, values: self.keys.into() }.program();
+                return Some(self.table.program(steps, completion));
+            }
             Source::Transactions(transactions) => transactions,
         };
         let mut body = transactions.draw().0;
