@@ -488,7 +488,9 @@ fn compare_command_reports_the_same_differences_on_any_thread_count() {
     let red =
         ["compare", "small.toml", "--seeds", "0..1", "--vary", "cluster.nodes=3,5", "--set", IMPOSSIBLE];
     let red = dir.run(&red).exits(1);
-    assert!(red.out.contains("liveness of 5: 1 seed; reproduce: seedbed run small.toml"), "{}", red.out);
+    let unranked =
+        "5 has no rank, because 1 of 1 runs failed: liveness.\n  reproduce: seedbed run small.toml";
+    assert!(red.out.contains(unranked), "{}", red.out);
 }
 
 #[test]

@@ -18,7 +18,8 @@ fn play_command_explains_a_bug_from_a_replay_a_script_or_a_counterexample() {
         ["@replays/vote-not-durable.json", "@protocols/testscripts/raft/vote_not_durable_bug", "found.json"]
     {
         let story = dir.line_within(60, &format!("play {file}")).exits(1).out;
-        assert!(story.lines().all(|line| line.chars().count() <= 60), "{story}");
+        // A path is one word, and stays whole.
+        assert!(story.lines().all(|line| line.chars().count() <= 60 || !line.contains(' ')), "{story}");
         let story = story.split_whitespace().collect::<Vec<_>>().join(" ");
         for part in [
             "before its write is durable",
