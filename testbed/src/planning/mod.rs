@@ -172,6 +172,7 @@ impl Scenario {
         spec.placement = self.placement(choices);
         if let Some(given) = &file.transactions {
             spec.lost_answers = choices.make("transactions.lost-answers", &given.value.lost_answers).0;
+            spec.spares_quiet_tail = spec.transactions.as_ref().is_some_and(|plan| plan.leaves > 0.0);
             spec.batch_keys = NonZeroU32::new(choices.make("transactions.batch", &given.value.batch));
         }
         spec.sql = sql::spec(cluster, isolation);

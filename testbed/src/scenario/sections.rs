@@ -210,7 +210,7 @@ section! {
         "split-above" split_above: Option<WithSpan<RandomizableField<u32>>>,
         /// Mean interval between garbage collections. Off by default.
         "collect-every" collect_every: Option<WithSpan<RandomizableField<Duration>>>,
-        /// Share of transactions that clients abandon mid-commit.
+        /// Share of transactions that clients abandon mid-commit, before the quiet tail.
         "leave" leave: RandomizableField<Proportion> = "0",
         /// Most keys in one request of a commit, one page of a scan, or one batch of an index build. 0 keeps the large defaults.
         "batch" batch: RandomizableField<u32> = "0",

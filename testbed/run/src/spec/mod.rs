@@ -107,6 +107,9 @@ pub struct RunSpec {
     /// Whether faults wait while a command's node is being set up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_set_up: bool,
+    /// Whether clients stop abandoning transactions when the quiet tail begins.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub spares_quiet_tail: bool,
     /// The nodes of each zone. An unlisted node forms its own zone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<Vec<NodeId>>,
@@ -242,6 +245,7 @@ impl RunSpec {
             checks,
             spares_recovery: false,
             spares_set_up: false,
+            spares_quiet_tail: false,
             recovery: RecoverySpec::default(),
             read_back: ReadBackSpec::default(),
             all_nodes_serve: false,

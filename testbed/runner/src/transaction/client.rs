@@ -42,6 +42,7 @@ pub(crate) fn start(
         timeout: workload.timeout,
         only: spec.only.as_ref().map(|only| arrivals_of_client(only, me)),
         leaves: store.layout.leaves,
+        leaves_until: if spec.spares_quiet_tail { spec.quiet_from } else { Time::FAR },
         draws: stream("transaction client"),
         load_end: spec.load_end(),
     };
@@ -58,6 +59,8 @@ struct TransactionClient {
     timeout: Duration,
     only: Option<BTreeSet<u64>>,
     leaves: f64,
+    /// An abandoned lock blocks others, so it is a fault. The liveness check assumes that faults have ended.
+    leaves_until: Time,
     draws: ChaCha8Rng,
     agenda: Agenda<TransactionProgram>,
     load_end: Time,
@@ -88,7 +91,7 @@ impl TransactionClient {
                 return;
             }
             // A skipped transaction draws too, so that later ones get the same random numbers.
-            let leaves: f64 = self.draws.random();
+            let is_drawn = self.draws.random::<f64>() < self.leaves;
             let steps = self.draws.random_range(2..=3);
             if let Some(only) = &self.only {
                 match only.range(arrival..).next() {
@@ -101,7 +104,8 @@ impl TransactionClient {
             self.agenda.arrive(arrival, due);
             while let Some(request) = self.agenda.next_request(self.database.now()) {
                 let is_of_load = request.due.is_some();
-                self.perform(request, (is_of_load && leaves < self.leaves).then_some(steps)).await;
+                let leaves = is_drawn && is_of_load && self.database.now() < self.leaves_until;
+                self.perform(request, leaves.then_some(steps)).await;
             }
         }
     }
