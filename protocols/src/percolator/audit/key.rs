@@ -88,8 +88,8 @@ impl KeyState {
         self.version_at(at)?.1.value.as_ref()
     }
 
-    pub(super) fn latest_value(&self, has_committed: impl Fn(Timestamp) -> bool) -> Option<&Bytes> {
-        match self.lock.as_ref().filter(|lock| has_committed(lock.start)) {
+    pub(super) fn latest_value(&self, has_committed: impl Fn(&Lock) -> bool) -> Option<&Bytes> {
+        match self.lock.as_ref().filter(|lock| has_committed(lock)) {
             Some(Lock { kind: LockKind::Put, start, .. }) => self.values.get(start),
             Some(Lock { kind: LockKind::Delete, .. }) => None,
             _ => self.value_at(Timestamp::MAX),

@@ -141,7 +141,7 @@ impl StoreAudit {
     /// The latest value of each key. A committed transaction counts as a whole, even if some of its locks remain.
     pub fn latest_values(&self) -> BTreeMap<Bytes, Bytes> {
         let latest = |(key, state): (&Bytes, &KeyState)| {
-            let value = state.latest_value(|start| self.outcomes.has_committed(start))?;
+            let value = state.latest_value(|lock| self.has_committed(lock))?;
             Some((key.clone(), value.clone()))
         };
         self.keys.iter().filter_map(latest).collect()

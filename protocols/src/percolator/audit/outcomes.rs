@@ -44,7 +44,7 @@ impl Outcomes {
         Some(self.transactions.get(&start)?.outcome.as_ref()?.0)
     }
 
-    pub(super) fn has_committed(&self, start: Timestamp) -> bool {
+    fn has_committed(&self, start: Timestamp) -> bool {
         matches!(self.of(start), Some(Outcome::Committed(_)))
     }
 
@@ -118,6 +118,19 @@ impl Outcomes {
 }
 
 impl StoreAudit {
+    fn prewritten(&self, key: &Bytes) -> Option<&Lock> {
+        self.keys.get(key)?.lock.as_ref().filter(|lock| lock.is_prewritten())
+    }
+
+    /// Whether a lock's transaction has passed its commit point.
+    pub(super) fn has_committed(&self, lock: &Lock) -> bool {
+        let own = |key: &Bytes| self.prewritten(key).filter(|other| other.start == lock.start);
+        // An async commit passes it with its last prewrite. Its client goes on before any commit record exists.
+        let secondaries = own(&lock.primary).and_then(|primary| primary.secondaries.as_ref());
+        let is_wholly_locked = secondaries.is_some_and(|keys| keys.iter().all(|key| own(key).is_some()));
+        is_wholly_locked || self.outcomes.has_committed(lock.start)
+    }
+
     /// Checks the first lock of a transaction that an entry commits. `all` are the entry's changes.
     pub(super) fn check_commit_point(
         &self,
@@ -125,12 +138,11 @@ impl StoreAudit {
         changes: &KeyChanges,
         all: &BTreeMap<Bytes, KeyChanges>,
     ) -> Result<(), StoreBreach> {
-        let prewritten = |key: &Bytes| self.keys.get(key)?.lock.as_ref().filter(|lock| lock.is_prewritten());
-        let Some(&Lock { start, ref primary, .. }) = prewritten(key) else { return Ok(()) };
+        let Some(&Lock { start, ref primary, .. }) = self.prewritten(key) else { return Ok(()) };
         let Some(at) = changes.commit_of(start).filter(|_| self.outcomes.of(start).is_none()) else {
             return Ok(());
         };
-        let own = |key: &Bytes| prewritten(key).filter(|lock| lock.start == start);
+        let own = |key: &Bytes| self.prewritten(key).filter(|lock| lock.start == start);
         let Some(secondaries) = own(primary).and_then(|lock| lock.secondaries.as_ref()) else {
             if all.get(primary).is_some_and(|changes| changes.commit_of(start).is_some()) {
                 return Ok(());

@@ -58,10 +58,13 @@ fn add(batch: &mut Batch, word: &str) {
     }
 }
 
+fn new_audit() -> StoreAudit {
+    StoreAudit::new(&[Region { span: Span::all(), version: 1, group: GroupId(1), moving_from: None }])
+}
+
 /// The rule that the last line breaks. A line is an entry of group 1, or after `g2` of group 2, or an answer.
 fn broken_rule(script: &str) -> Option<&'static str> {
-    let mut audit =
-        StoreAudit::new(&[Region { span: Span::all(), version: 1, group: GroupId(1), moving_from: None }]);
+    let mut audit = new_audit();
     let mut checked = Ok(());
     for line in script.split("; ") {
         assert_eq!(checked, Ok(()), "before `{line}` in `{script}`");
@@ -156,4 +159,21 @@ fn each_rule_refuses_its_breach_and_accepts_the_correct_twin() {
         assert_eq!(broken_rule(&format!("{start}; {wrong}")), Some(rule), "{start}; {wrong}");
         assert_eq!(broken_rule(&format!("{start}; {right}")), None, "{start}; {right}");
     }
+}
+
+#[test]
+fn latest_values_include_a_transaction_from_its_commit_point() {
+    let values = |script: &str| {
+        let mut audit = new_audit();
+        for word in script.split("; ") {
+            let mut batch = Batch::default();
+            add(&mut batch, word);
+            assert_eq!(audit.on_changes(Time::ZERO, GroupId(1), &batch), Ok(()), "{script}");
+        }
+        audit.latest_values().len()
+    };
+    assert_eq!(values("lock a 2; lock b 2"), 0);
+    assert_eq!(values("lock a 2; lock b 2; commit a 2 3"), 2);
+    assert_eq!(values("async a 2"), 0);
+    assert_eq!(values("async a 2; lock b 2"), 2);
 }
