@@ -8,6 +8,7 @@ mod commits;
 mod leases;
 mod ledger;
 mod reads;
+mod round_trips;
 mod votes;
 
 use std::time::Duration;

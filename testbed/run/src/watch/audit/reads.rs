@@ -1,23 +1,19 @@
 //! Leases, and the confirmation of reads.
 //!
-//! The audit does not read messages. It knows that a peer confirms a read only by a round trip: the peer hears from the
-//! leader after the read arrived, and then the leader hears from the peer.
+//! A peer confirms a read by a round trip that begins after the read has arrived.
 
 use std::collections::BTreeMap;
 
 use contract::{Effect, Epoch, Index, Membership, NodeId, Replica, RequestId, Role, View};
 
+use super::round_trips::RoundTrips;
 use crate::watch::monitor::Breach;
 
 /// Counts the messages and reads that the group's replicas have received.
 type Tick = u64;
 
-#[derive(Clone)]
-struct NodeContacts {
-    /// When it last heard from each peer.
-    heard: Vec<Tick>,
-    /// When each peer had last heard from it, as of that peer's latest message.
-    echoed: Vec<Tick>,
+#[derive(Clone, Default)]
+struct NodeState {
     /// When each open read arrived.
     reads: BTreeMap<RequestId, Tick>,
     /// Its membership after its previous event.
@@ -28,7 +24,8 @@ struct NodeContacts {
 
 pub(super) struct ReadAudit {
     now: Tick,
-    nodes: Vec<NodeContacts>,
+    round_trips: RoundTrips<Tick>,
+    nodes: Vec<NodeState>,
     /// The highest commit index that any replica has had.
     commit: Index,
     /// The highest epoch in which a leader has raised that index, and that leader.
@@ -37,32 +34,32 @@ pub(super) struct ReadAudit {
 
 impl ReadAudit {
     pub(super) fn new(nodes: usize) -> Self {
-        let (reads, membership, has_input) = Default::default();
-        let contacts =
-            NodeContacts { heard: vec![0; nodes], echoed: vec![0; nodes], reads, membership, has_input };
-        Self { now: 0, nodes: vec![contacts; nodes], commit: Index::ZERO, led: None }
+        Self {
+            now: 0,
+            round_trips: RoundTrips::new(nodes),
+            nodes: vec![NodeState::default(); nodes],
+            commit: Index::ZERO,
+            led: None,
+        }
     }
 
     pub(super) fn started(&mut self, node: NodeId) {
         self.nodes[node.slot()].reads.clear();
     }
 
-    fn input(&mut self, node: NodeId) -> (&mut NodeContacts, Tick) {
+    fn input(&mut self, node: NodeId) {
         self.now += 1;
-        let contacts = &mut self.nodes[node.slot()];
-        contacts.has_input = true;
-        (contacts, self.now)
+        self.nodes[node.slot()].has_input = true;
     }
 
     pub(super) fn receives(&mut self, node: NodeId, from: NodeId) {
-        let echoed = self.nodes[from.slot()].heard[node.slot()];
-        let (contacts, now) = self.input(node);
-        (contacts.heard[from.slot()], contacts.echoed[from.slot()]) = (now, echoed);
+        self.input(node);
+        self.round_trips.receives(self.now, node, from);
     }
 
     pub(super) fn arrives(&mut self, node: NodeId, request: RequestId) {
-        let (contacts, now) = self.input(node);
-        contacts.reads.insert(request, now);
+        self.input(node);
+        self.nodes[node.slot()].reads.insert(request, self.now);
     }
 
     /// Whether the node's current event is a message or a read. Only then does its lease count.
@@ -95,13 +92,15 @@ impl ReadAudit {
         view: &View,
         effects: &[Effect<R>],
     ) -> Result<(), Breach> {
-        let NodeContacts { echoed, reads, membership: before, .. } = &mut self.nodes[node.slot()];
-        let (membership, mut checked) = (replica.membership(), Ok(()));
+        let NodeState { reads, membership: before, .. } = &mut self.nodes[node.slot()];
+        let membership = replica.membership();
+        let mut checked = Ok(());
         for effect in effects {
             let (Effect::ReadAt { request, .. } | Effect::Reject { request, .. }) = effect else { continue };
             let Some(arrived) = reads.remove(request) else { continue };
-            let confirms =
-                |voter: NodeId| voter == node || echoed.get(voter.slot()).is_some_and(|at| *at > arrived);
+            let confirms = |voter: NodeId| {
+                voter == node || self.round_trips.echo(node, voter).is_some_and(|at| at > arrived)
+            };
             // A follower that serves reads has asked its leader. The event may have changed the membership.
             let is_unconfirmed = matches!(effect, Effect::ReadAt { .. })
                 && view.role == Role::Leader

@@ -72,7 +72,8 @@ impl VoteAudit {
         {
             return Ok(());
         }
-        let (epoch, members) = (view.epoch, replica.membership());
+        let epoch = view.epoch;
+        let members = replica.membership();
         let voters = Membership::of(members.all().filter(|voter| self.is_for(epoch, *voter, node)));
         Err(Breach::new(
             [node],
@@ -110,12 +111,10 @@ impl VoteAudit {
         members.is_quorum(|voter| self.is_for(epoch, voter, candidate))
     }
 
-    /// A candidate of a later epoch for whom a quorum of these members has voted.
+    /// Finds a candidate that has won a later epoch, by the votes of these members.
     pub(super) fn successor(&self, epoch: Epoch, members: &Membership) -> Option<(Epoch, NodeId)> {
-        let later = self
-            .votes
-            .range((Epoch(epoch.0 + 1), NodeId(0))..)
-            .map(|((epoch, _), vote)| (*epoch, vote.candidate));
-        later.into_iter().find(|(epoch, candidate)| self.elects(*epoch, *candidate, members))
+        let later = self.votes.range((Epoch(epoch.0 + 1), NodeId(0))..);
+        let mut candidates = later.map(|((epoch, _), vote)| (*epoch, vote.candidate));
+        candidates.find(|(epoch, candidate)| self.elects(*epoch, *candidate, members))
     }
 }
