@@ -66,7 +66,8 @@ impl Limits {
 /// A callback for [`testbed::run_spec_within`] that does not depend on the machine's load. The run must start now, on
 /// this thread.
 pub(crate) fn cpu_watch(most: Duration) -> impl FnMut() -> Option<Exceeded> {
-    let (begun, of_guests) = (ThreadTime::now(), guest_cpu_time());
+    let begun = ThreadTime::now();
+    let of_guests = guest_cpu_time();
     move || (begun.elapsed() + (guest_cpu_time() - of_guests) > most).then_some(Exceeded::CpuTime(most))
 }
 

@@ -212,7 +212,7 @@ pub(crate) fn report(
         line("response", percentiles("response") + ", from arrival");
     }
     if measurements.includes_preload() && report.verdict == Verdict::Ok {
-        line("warning", "the preload outlasted the warm-up; lengthen `preload`".to_owned());
+        line("warning", "the preload outlasted the warm-up; give it more time with `preload`".to_owned());
     }
     for warning in warnings {
         line("warning", warning.to_string());

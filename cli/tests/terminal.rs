@@ -30,10 +30,11 @@ fn summaries_and_lists_fit_80_columns_and_keep_their_words() {
     let dir = TestDir::new("terminal-width");
     dir.write("saved.json", dir.read(&format!("{ROOT}replays/ack-before-fsync.json")));
     let failing = format!("--set {IMPOSSIBLE} --set net.loss=0.01 --set cluster.engine=btree-rollback");
-    let (run, sweep) =
-        (format!("run small.toml {failing}"), format!("sweep small.toml --seeds 0 --verbose {failing}"));
+    let run = format!("run small.toml {failing}");
+    let sweep = format!("sweep small.toml --seeds 0 --verbose {failing}");
     for line in ["list", "replay saved.json", &run, &sweep] {
-        let (whole, folded) = (dir.line(line).out, dir.line_within(80, line).out);
+        let whole = dir.line(line).out;
+        let folded = dir.line_within(80, line).out;
         assert!(whole.lines().any(|line| line.chars().count() > 80), "{whole}");
         assert_eq!(folded.lines().find(|line| line.chars().count() > 80), None, "{folded}");
         // The numbers include real times.

@@ -1,21 +1,12 @@
 //! The audit reports a bug at its wrong step, and a finding shows the past of its nodes and keys.
 
-use seedbed_testbed::scenario::Scenario;
-use seedbed_testbed::{Bug, RunSpec, Seed, Verdict, run_spec};
+use seedbed_testbed::{Bug, RunSpec, Verdict};
 
 use crate::replays::saved_run;
-
-fn verdict(spec: &RunSpec) -> Verdict {
-    run_spec(spec, Default::default()).report.verdict
-}
+use crate::specs::{spec_of, verdict};
 
 fn signature(spec: &RunSpec) -> Option<String> {
     if let Verdict::Violation(finding) = verdict(spec) { Some(finding.signature) } else { None }
-}
-
-pub(crate) fn spec_of(text: &str, seed: u64, bug: Option<Bug>) -> RunSpec {
-    let scenario = Scenario::parse("test.toml", text, &[]).unwrap_or_else(|error| panic!("{error}"));
-    scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec")
 }
 
 #[test]

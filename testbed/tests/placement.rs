@@ -6,22 +6,9 @@ use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::show::record;
 use seedbed_testbed::timeline::Keep;
 use seedbed_testbed::view::story::{Length, tell};
-use seedbed_testbed::{Bug, RunContext, RunSpec, Seed, Verdict, run_spec};
+use seedbed_testbed::{Bug, RunContext, Verdict, run_spec};
 
-fn spec(file: &str, row: Option<&str>, seed: u64, bug: Option<Bug>) -> RunSpec {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios").join(file);
-    let scenario = Scenario::load_row(&path, &[], row).unwrap_or_else(|error| panic!("{error}"));
-    scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec")
-}
-
-fn spec_of(text: &str) -> RunSpec {
-    let scenario = Scenario::parse("test.toml", text, &[]).unwrap_or_else(|error| panic!("{error}"));
-    scenario.spec(Seed(0), None).expect("the scenario should yield a spec")
-}
-
-fn verdict(spec: &RunSpec) -> Verdict {
-    run_spec(spec, Default::default()).report.verdict
-}
+use crate::specs::{spec, spec_of, verdict};
 
 /// Asserts that one of the first seeds shows the bug by this check, and passes without it.
 fn assert_found(file: &str, row: Option<&str>, bug: Bug, check: &str) {
@@ -58,7 +45,7 @@ fn backup_of_vr_catches_up_too() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/raft/slow-snapshot.toml");
     let text = std::fs::read_to_string(path).expect("the scenario should be readable");
     let text = text.replace("[cluster]", "[cluster]\nprotocol = 'vr'");
-    assert_eq!(verdict(&spec_of(&text)), Verdict::Ok);
+    assert_eq!(verdict(&spec_of(&text, 0, None)), Verdict::Ok);
 }
 
 /// The snapshot for n2 is still held when n3 returns. The state of n3 is later than that snapshot.
@@ -73,7 +60,7 @@ fn held_snapshot_does_not_block_a_second_follower() {
              [[fault]]\nkind = 'crash'\nat = '7s'\ntarget = 'n3'\nrestart-after = '2s'\n\
              [[expect]]\nname = 'both-catch-up'\nthat = 'lag < 32'"
         );
-        assert_eq!(verdict(&spec_of(&text)), Verdict::Ok, "{protocol}");
+        assert_eq!(verdict(&spec_of(&text, 0, None)), Verdict::Ok, "{protocol}");
     }
 }
 
@@ -100,7 +87,7 @@ fn idle_group_does_not_pin_the_journal() {
         );
         let mut context = RunContext::default();
         context.keep_disks = true;
-        let result = run_spec(&spec_of(&text), context);
+        let result = run_spec(&spec_of(&text, 0, None), context);
         assert_eq!(result.report.verdict, Verdict::Ok, "{protocol}");
         let segments =
             Vec::from_iter(result.disks[0].iter().map(|it| &it.path).filter(|it| it.ends_with(".journal")));

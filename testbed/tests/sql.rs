@@ -9,20 +9,12 @@ use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::show::record;
 use seedbed_testbed::timeline::Keep;
 use seedbed_testbed::view::story::{Length, tell};
-use seedbed_testbed::{Bug, RunSpec, Seed, Verdict, run_spec};
+use seedbed_testbed::{Bug, Seed, Verdict, run_spec};
+
+use crate::specs::{spec, spec_of, verdict};
 
 const CLIENTS: &str =
     "name = 's'\nbudget.time = '4s'\ncluster.clients = 3\ncluster.client.speaks = 'postgres'\n";
-
-fn spec(file: &str, row: Option<&str>, seed: u64, bug: Option<Bug>) -> RunSpec {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../scenarios/sql").join(file);
-    let scenario = Scenario::load_row(&path, &[], row).unwrap_or_else(|error| panic!("{error}"));
-    scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec")
-}
-
-fn verdict(spec: &RunSpec) -> Verdict {
-    run_spec(spec, Default::default()).report.verdict
-}
 
 #[test]
 fn swarm_finds_each_bug_of_sql() {
@@ -33,7 +25,7 @@ fn swarm_finds_each_bug_of_sql() {
         (Bug::FilteredPhantom, &["strict serializable"]),
         (Bug::FilterLostInPushDown, &["query-result"]),
     ] {
-        let run = |seed, bug| verdict(&spec("swarm.toml", Some("lists"), seed, bug));
+        let run = |seed, bug| verdict(&spec("sql/swarm.toml", Some("lists"), seed, bug));
         let shows = |seed: &u64| matches!(run(*seed, Some(bug)), Verdict::Violation(it) if checks.contains(&&*it.check));
         let seed = (0..40).find(shows).unwrap_or_else(|| panic!("no seed shows {bug} by {checks:?}"));
         assert_eq!(run(seed, None), Verdict::Ok, "{bug}, seed {seed}");
@@ -43,7 +35,7 @@ fn swarm_finds_each_bug_of_sql() {
 #[test]
 fn constraints_judges_duplicates_and_own_writes_without_the_audit() {
     let text = format!("{CLIENTS}[transactions]\n[[workload]]\nkind = 'constraints'\nrate = 100.0\nkeys = 8");
-    let verdict = |bug| verdict(&crate::audits::spec_of(&text, 0, bug));
+    let verdict = |bug| verdict(&spec_of(&text, 0, bug));
     assert_eq!(verdict(None), Verdict::Ok);
     for bug in [Bug::UniqueCheckedOutside, Bug::FilterLostInPushDown] {
         assert!(matches!(verdict(Some(bug)), Verdict::Violation(it) if it.check == "statement"), "{bug}");
@@ -52,7 +44,7 @@ fn constraints_judges_duplicates_and_own_writes_without_the_audit() {
 
 #[test]
 fn quickstart_builds_indexes_while_regions_move() {
-    let spec = spec("quickstart.toml", None, 0, None);
+    let spec = spec("sql/quickstart.toml", None, 0, None);
     let (result, _) = record(&spec, Keep::default(), None);
     assert_eq!(result.report.verdict, Verdict::Ok);
     assert_eq!(result.report.digest, run_spec(&spec, Default::default()).report.digest);

@@ -1,9 +1,10 @@
 //! Faults between the steps of an operation, and requests whose answers are lost.
 
-use seedbed_testbed::{Bug, Verdict, run_spec};
+use contract::Time;
+use seedbed_testbed::{Bug, RunSpec, Verdict};
 
-use crate::audits::spec_of;
 use crate::scenario_errors::refused;
+use crate::specs::{report, spec_of};
 
 const MOVES: &str = "name = 't'
 budget.time = '8s'
@@ -15,7 +16,7 @@ transactions.move-every = '100ms'
 #[test]
 fn fault_strikes_the_node_that_has_just_applied_an_entry() {
     let fault = "fault = [{ kind = 'kill', every = '500ms', after-step = true, restart-after = '10ms' }]";
-    let report = run_spec(&spec_of(&format!("{MOVES}{fault}"), 0, None), Default::default()).report;
+    let report = report(&spec_of(&format!("{MOVES}{fault}"), 0, None));
     assert_eq!(report.verdict, Verdict::Ok);
     assert!(report.fired.len() >= 4, "{:?}", report.fired);
     for fired in &report.fired {
@@ -29,9 +30,7 @@ fn swarm_lets_faults_wait_for_a_step_only_on_request() {
     let waits = |share: &str| {
         let swarm =
             format!("swarm = {{ kinds = ['pause'], on = 1, every = '300ms', after-steps = {share} }}");
-        let fired = |seed| {
-            run_spec(&spec_of(&format!("{MOVES}{swarm}"), seed, None), Default::default()).report.fired
-        };
+        let fired = |seed| report(&spec_of(&format!("{MOVES}{swarm}"), seed, None)).fired;
         (0..3).flat_map(fired).any(|fired| fired.because.contains(" applied index "))
     };
     assert_eq!([waits("0"), waits("0.5")], [false, true]);
@@ -49,7 +48,7 @@ fn lost_answers_repeat_requests() {
     let run = |share: f64, bug| {
         let text = format!("{MOVES}transactions.lost-answers = {share}")
             .replace("transactions.move-every = '100ms'\n", "");
-        run_spec(&spec_of(&text, 0, bug), Default::default()).report
+        report(&spec_of(&text, 0, bug))
     };
     let bug = Some(Bug::RepeatedCommitRefused);
     assert_eq!(run(0.3, None).verdict, Verdict::Ok);
@@ -60,9 +59,7 @@ fn lost_answers_repeat_requests() {
 #[test]
 fn small_batches_take_more_requests() {
     let requests = |keys: u32| {
-        let report =
-            run_spec(&spec_of(&format!("{MOVES}transactions.batch = {keys}"), 0, None), Default::default())
-                .report;
+        let report = report(&spec_of(&format!("{MOVES}transactions.batch = {keys}"), 0, None));
         assert_eq!(report.verdict, Verdict::Ok, "{keys}");
         report.transactions.map_or(0, |counts| counts.requests)
     };
@@ -74,8 +71,20 @@ fn small_batches_take_more_requests() {
 fn interrupted_moves_leave_no_frozen_keys() {
     for seed in 0..4 {
         let spec = spec_of(&format!("{MOVES}transactions.lost-answers = 0.5"), seed, None);
-        let report = run_spec(&spec, Default::default()).report;
+        let report = report(&spec);
         assert_eq!(report.verdict, Verdict::Ok, "seed {seed}");
         assert!(report.transactions.is_some_and(|counts| counts.regions_moved > 3), "seed {seed}");
     }
+}
+
+#[test]
+fn clients_abandon_no_transaction_in_the_quiet_tail() {
+    let mut spec = spec_of(&format!("{MOVES}transactions.leave = 0.5"), 0, None);
+    let abandoned = |spec: &RunSpec| report(spec).transactions.map_or(0, |counts| counts.clients_gone);
+    assert!(abandoned(&spec) > 0);
+    spec.quiet_from = Time::ZERO;
+    assert_eq!(abandoned(&spec), 0);
+    // Replays of 0.3.0 lack the setting.
+    spec.spares_quiet_tail = false;
+    assert!(abandoned(&spec) > 0);
 }

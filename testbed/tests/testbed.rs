@@ -26,6 +26,7 @@ mod schedule_errors;
 mod show;
 mod shrink;
 mod spec;
+mod specs;
 mod sql;
 mod steps;
 mod stories;

@@ -1,8 +1,9 @@
 //! Decodes a file into text.
 //!
 //! Files may be compressed by gzip. Text is UTF-8, or UTF-16 as PowerShell's `>` writes it. A byte-order mark is
-//! stripped. Any other file is refused with the cause, because a misread history gets a wrong verdict. Only the lines
-//! of a Jepsen log that hold no event may have another encoding.
+//! stripped. Any other file is refused with the cause, because a misread history gets a wrong verdict.
+//!
+//! A Jepsen log is the exception. Its reader skips lines without an event, so their encoding does not matter.
 
 use std::fs;
 use std::io::{self, ErrorKind, Read};

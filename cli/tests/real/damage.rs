@@ -163,7 +163,8 @@ fn killed_node_whose_journal_lost_its_end_is_refused() {
     servers.stop(NodeId(3));
     servers.set_keys(N1, 0..100);
     servers.kill_all();
-    let (n2, segment) = (NodeId(2), "journal/0000000001.journal");
+    let n2 = NodeId(2);
+    let segment = "journal/0000000001.journal";
     let sound = fs::read(servers.place.0.join("n2").join(segment)).expect("the segment should be readable");
     let cut = sound[..used(&sound) / 2].to_vec();
     let zeroed = [cut.clone(), vec![0; sound.len() - cut.len()]].concat();

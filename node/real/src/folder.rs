@@ -29,7 +29,8 @@ pub(crate) fn read(root: &Path, name: &str) -> Result<Option<Vec<u8>>, ServerErr
 
 /// The names in a subfolder, or in the folder itself if `dir` is empty. A missing folder has none.
 pub(crate) fn names(root: &Path, dir: &str) -> Result<Vec<String>, ServerError> {
-    let (failed, mut names) = (|error| io_failure(root, dir, "read", &error), Vec::new());
+    let failed = |error| io_failure(root, dir, "read", &error);
+    let mut names = Vec::new();
     let entries = match fs::read_dir(root.join(dir)) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(names),
         entries => entries.map_err(failed)?,

@@ -55,7 +55,8 @@ fn checks_itself(path: &str) -> bool {
 }
 
 fn checksum(file: File) -> io::Result<u32> {
-    let (mut reader, mut sum) = (BufReader::with_capacity(256 << 10, file), 0);
+    let mut reader = BufReader::with_capacity(256 << 10, file);
+    let mut sum = 0;
     loop {
         let bytes = reader.fill_buf()?;
         if bytes.is_empty() {
@@ -77,7 +78,8 @@ fn flush_and_describe(root: &Path, path: &str) -> io::Result<SealedFile> {
 
 /// Seals the files of a folder, and those of its subfolders for which `is_ours` holds. Nothing may write to them any more.
 pub(crate) fn write(root: &Path, is_ours: fn(&str) -> bool) -> Result<(), ServerError> {
-    let (fs, mut files) = (StdFs::new(root), BTreeMap::new());
+    let fs = StdFs::new(root);
+    let mut files = BTreeMap::new();
     let subfolders = folder::names(root, "")?.into_iter().filter(|name| is_ours(name));
     for dir in subfolders.chain([String::new()]) {
         for name in folder::names(root, &dir)?.into_iter().filter(|name| holds_data(&dir, name)) {

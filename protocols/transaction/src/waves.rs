@@ -22,7 +22,8 @@ impl Database {
         keys: impl IntoIterator<Item = Bytes>,
         bytes: impl Fn(&Bytes) -> usize,
     ) -> Vec<Wave> {
-        let (mut batches, mut batch_bytes) = (Wave::new(), 0);
+        let mut batches = Wave::new();
+        let mut batch_bytes = 0;
         for key in keys {
             let key_bytes = bytes(&key);
             batch_bytes += key_bytes;

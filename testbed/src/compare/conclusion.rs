@@ -122,7 +122,8 @@ impl Variants {
     fn why_unranked(&self, variant: usize) -> Option<String> {
         let flawed = self.flawed(variant);
         let cause = flawed.first()?.wrong.as_deref().unwrap_or("no operation is answered after the warm-up");
-        let (name, runs) = (&self.names[variant], self.outcomes[variant].len());
+        let name = &self.names[variant];
+        let runs = self.outcomes[variant].len();
         Some(format!("{name} has no rank, because {} of {runs} runs failed: {cause}.", flawed.len()))
     }
 
@@ -199,7 +200,8 @@ impl Variants {
             let percent = 100.0 * paired.mean.abs() / self.estimate(metric, *base).mean;
             let Metric { name: metric, floor, .. } = METRICS[metric];
             (paired.is_significant() && percent >= 1.0 && paired.mean.abs() > floor).then(|| {
-                let (name, base) = (&self.names[variant], &self.names[*base]);
+                let name = &self.names[variant];
+                let base = &self.names[*base];
                 let way = if paired.mean < 0.0 { "below" } else { "above" };
                 format!(", but the {metric} of {name} is {percent:.0} % {way} that of {base}")
             })
@@ -215,8 +217,8 @@ impl Variants {
             let highest = &self.names[rates[rates.len() - 1]];
             return (None, format!("The cluster keeps up with each rate up to {highest}."));
         };
-        let (rate, p99) =
-            (&self.names[rates[first]], |at: usize| figure(self.mean("response p99", rates[at])));
+        let rate = &self.names[rates[first]];
+        let p99 = |at: usize| figure(self.mean("response p99", rates[at]));
         let completed = figure(self.mean("throughput", rates[first]));
         let sentence = match first.checked_sub(1) {
             None => format!("Already at a rate of {rate}, the cluster completes only {completed} op/s."),

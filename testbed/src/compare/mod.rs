@@ -57,7 +57,8 @@ impl Axis {
     /// combination of the other axes.
     fn lines(axes: &[Self], varied: usize) -> Vec<Vec<usize>> {
         let cells = |axes: &[Self]| axes.iter().map(|axis| axis.values.len()).product::<usize>();
-        let (step, length) = (cells(&axes[varied + 1..]), axes[varied].values.len());
+        let step = cells(&axes[varied + 1..]);
+        let length = axes[varied].values.len();
         let firsts = (0..cells(axes)).filter(|cell| (cell / step).is_multiple_of(length));
         firsts.map(|first| (0..length).map(|value| first + value * step).collect()).collect()
     }
@@ -170,7 +171,7 @@ impl Outcome {
     pub fn measured(RunResult { report, measurements, .. }: &RunResult) -> Self {
         let overrun = measurements
             .includes_preload()
-            .then(|| "the preload outlasts the warm-up, so lengthen `preload`".to_owned());
+            .then(|| "the preload outlasts the warm-up, so give it more time with `preload`".to_owned());
         let figures = METRICS.iter().map(|metric| metric.of(measurements)).collect();
         Self { seed: report.seed, figures, wrong: Self::of(report).wrong.or(overrun) }
     }

@@ -81,7 +81,8 @@ fn settings(spec: &RunSpec) -> Vec<(String, String)> {
         add("engine.memtable", if memtable == 0 { "none".to_owned() } else { format_bytes(memtable as u64) });
         add("engine.cache", format_bytes(cache as u64));
     }
-    let (net, disk) = (&spec.world.net, &spec.world.disk);
+    let net = &spec.world.net;
+    let disk = &spec.world.disk;
     add("net.latency", net.latency.to_string());
     add("net.loss", net.loss.to_string());
     let seeks = if matches!(disk.mechanics, Mechanics::Arm(_)) { " plus seeks" } else { "" };

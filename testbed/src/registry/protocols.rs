@@ -76,7 +76,8 @@ fn table(options: impl ProtocolOptions) -> OptionTable {
 
 fn suspecting_after<R: Replica>(silence: Duration) -> OptionTable {
     let options_for = |silence| table(R::Options::default().suspecting_after(silence));
-    let (defaults, slower) = (table(R::Options::default()), options_for(silence * 2));
+    let defaults = table(R::Options::default());
+    let slower = options_for(silence * 2);
     let mut options = options_for(silence);
     // An option that depends on the time may equal its default. It is set all the same, so that no swarm draws it.
     options.retain(|name, value| defaults.get(name) != Some(value) || slower.get(name) != Some(value));

@@ -13,7 +13,8 @@ use crate::wrap::{LineFolder, fitted_table, hanging, wrapped};
 /// The parts are separated by empty lines.
 pub(super) fn text(comparison: &Comparison<'_>, out: OutputStream, term: &Terminal) -> String {
     let Comparison { experiment, variants, took, .. } = comparison;
-    let (conclusion, folder) = (comparison.conclusion(), term.folder(out));
+    let conclusion = comparison.conclusion();
+    let folder = term.folder(out);
     let seeds = counted(variants.outcomes[0].len() as u64, "seed");
     let mut parts = vec![format!(
         "{}: {}, {seeds} each, in {}\n",
@@ -82,8 +83,9 @@ fn claims(conclusion: &Conclusion) -> String {
 
 /// The table of the ranked variants. The longer of the two lists runs down it.
 fn means(comparison: &Comparison<'_>) -> String {
-    let (variants, metrics, ranked) =
-        (&comparison.variants, comparison.metrics(), comparison.variants.ranked());
+    let variants = &comparison.variants;
+    let metrics = comparison.metrics();
+    let ranked = comparison.variants.ranked();
     if ranked.is_empty() || metrics.is_empty() {
         return String::new();
     }
@@ -113,8 +115,9 @@ fn means(comparison: &Comparison<'_>) -> String {
 
 /// The clear differences from the first ranked variant, and for each other a seed that shows one.
 fn differences(comparison: &Comparison<'_>, folder: LineFolder) -> Vec<String> {
-    let (variants, metrics, ranked) =
-        (&comparison.variants, comparison.clear_metrics(), comparison.variants.ranked());
+    let variants = &comparison.variants;
+    let metrics = comparison.clear_metrics();
+    let ranked = comparison.variants.ranked();
     let Some((&base, others)) = ranked.split_first().filter(|_| !metrics.is_empty()) else {
         return Vec::new();
     };
@@ -132,7 +135,8 @@ fn differences(comparison: &Comparison<'_>, folder: LineFolder) -> Vec<String> {
     let example = |&variant: &usize| {
         let metric = *metrics.iter().find(|metric| variants.differ(**metric, variant, base))?;
         let (seed, by) = variants.difference(metric, variant, base).furthest?;
-        let (name, label) = (&variants.names[variant], METRICS[metric].label());
+        let name = &variants.names[variant];
+        let label = METRICS[metric].label();
         let by = difference_text(Estimate::of([by]));
         let heading =
             wrapped("", &format!("seed {seed} separates {name} from {base_name} most ({label}: {by}):"));

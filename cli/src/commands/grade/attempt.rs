@@ -104,8 +104,11 @@ impl<'a> Grader<'a> {
 
     /// The failure of the lowest seed. Runs start in order, so the number of threads does not change it.
     fn first_failure(&self, scenario: &Scenario, seeds: &Seeds) -> Result<Option<FailedRun>, Problem> {
-        let (failures, stop) = (Mutex::new(BTreeMap::new()), stop_on_interrupt());
-        let (bug, limits, cpu_time) = (self.bug, self.limits, self.args.timeout);
+        let failures = Mutex::new(BTreeMap::new());
+        let stop = stop_on_interrupt();
+        let bug = self.bug;
+        let limits = self.limits;
+        let cpu_time = self.args.timeout;
         self.pool.until(usize::try_from(seeds.len()).unwrap_or(usize::MAX), &|index| {
             let failure = scenario
                 .spec(seeds.get(index as u64), bug)
@@ -156,7 +159,8 @@ impl<'a> Grader<'a> {
 }
 
 fn run(spec: RunSpec, limits: Limits, cpu_time: Duration) -> Option<FailedRun> {
-    let (mut memory, mut time) = (limits.watch(), cpu_watch(cpu_time));
+    let mut memory = limits.watch();
+    let mut time = cpu_watch(cpu_time);
     let ended = testbed::run_spec_within(&spec, RunContext::default(), &mut || memory().or_else(&mut time));
     let (verdict, extent) = match ended.and_then(testbed::RunResult::finished) {
         Ok(testbed::RunResult { report, .. }) => {

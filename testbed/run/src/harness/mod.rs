@@ -493,7 +493,8 @@ fn step_listener<M: Clone + Hash + WireSize + 'static>(
     traps: &Rc<RefCell<StepTraps>>,
     world: &World<M>,
 ) -> StepListener {
-    let (traps, world) = (Rc::clone(traps), world.clone());
+    let traps = Rc::clone(traps);
+    let world = world.clone();
     Box::new(move |step| {
         let Step { node, group, index, .. } = *step;
         if let Some(fault) = traps.borrow_mut().on_step(AppliedEntry { node, group, index }, step.shape()) {

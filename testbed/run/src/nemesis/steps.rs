@@ -1,8 +1,10 @@
 //! Faults that wait for a durable step of an operation.
 //!
-//! A move, a split, a change of members or an index build takes several entries of the logs, a few milliseconds apart. A
-//! fault at a random time seldom falls between two of them. A *step* is the shape of an entry's effect. As with the calls
-//! of `traps.rs`, each step draws about as many faults as any other.
+//! A move, a split, a change of members or an index build takes several log entries, a few milliseconds apart. A fault at
+//! a random time seldom falls between two of them. So these faults strike just after an entry is applied.
+//!
+//! Entries are counted by their `Step::shape`. A frequent shape is drawn less often, so that
+//! ordinary writes do not take all faults.
 
 use std::collections::BTreeMap;
 

@@ -31,8 +31,10 @@ pub enum StepEffect<'a> {
 }
 
 impl Step<'_> {
-    /// Equal for similar steps: those with the same kinds of changes, in the same families and with the same first bytes
-    /// of their keys, or those that leave as many voters and learners.
+    /// A hash that similar steps share.
+    ///
+    /// A change counts by its kind, its family and the first byte of its key. A membership counts by its numbers of
+    /// voters and learners.
     pub(crate) fn shape(&self) -> u64 {
         let of_change = |change: &Change| {
             let (kind, family, key) = match change {

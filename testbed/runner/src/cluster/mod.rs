@@ -481,8 +481,9 @@ fn watch_factory<R: Replica>(
     monitor: Option<Rc<StoreMonitor>>,
 ) -> WatchFactory<R> {
     let profile = R::profile(protocol);
-    let (create, spec, world) =
-        (harness.watches(profile.log), Rc::clone(&harness.spec), harness.world.clone());
+    let create = harness.watches(profile.log);
+    let spec = Rc::clone(&harness.spec);
+    let world = harness.world.clone();
     // Only a protocol with leases relies on its clocks.
     let suspicion = protocol.suspicion().filter(|_| protocol.clock_drift_bound().is_some());
     Box::new(move |group| {

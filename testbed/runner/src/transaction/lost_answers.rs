@@ -70,7 +70,8 @@ impl Link for ForgetfulLink {
                 }
                 Mishap::Retry | Mishap::Timeout => None,
                 Mishap::Echo => {
-                    let (link, sleep) = (Rc::clone(&self.link), self.env.sleep(pause));
+                    let link = Rc::clone(&self.link);
+                    let sleep = self.env.sleep(pause);
                     let timeout = self.quiet_from.since(again);
                     self.env.spawn(Box::pin(async move {
                         sleep.await;
