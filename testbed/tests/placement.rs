@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::show::record;
 use seedbed_testbed::timeline::Keep;
 use seedbed_testbed::view::story::{Length, tell};

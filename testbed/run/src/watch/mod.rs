@@ -258,9 +258,9 @@ impl<R: Replica> Watch<R> {
         }
     }
 
-    /// Describes a move of a placed replica that has not advanced since a time, if the run audits moves.
+    /// Describes a move of a placed replica that has not advanced since a time.
     pub fn stalled_move(&self, since: Time) -> Option<String> {
-        self.state.borrow().placement.as_ref().filter(|_| self.audits_moves)?.stalled_move(since)
+        self.state.borrow().placement.as_ref()?.stalled_move(since)
     }
 
     /// Whether a placed replica has applied a command.

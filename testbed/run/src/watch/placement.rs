@@ -86,7 +86,8 @@ impl PlacementMonitor {
     /// Describes a move that has not advanced since a time.
     pub(crate) fn stalled_move(&self, since: Time) -> Option<String> {
         let Self { group, members, changed_at, .. } = self;
-        let is_moving = !members.learners.is_empty() || members.voters.len() > self.voters;
+        let is_moving =
+            members.is_joint() || !members.learners.is_empty() || members.voters.len() > self.voters;
         (self.has_served && is_moving && *changed_at < since).then(|| {
             format!("{group} has had the members {members} since {changed_at}, in the middle of a move")
         })

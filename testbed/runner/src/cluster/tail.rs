@@ -1,6 +1,7 @@
 //! The cluster in the quiet tail: the members that stay behind, the requests that are refused, and each server's state.
 
 use contract::{GroupId, Index, NodeId, Rejection, Replica, Time};
+use run::audit::AuditCheck;
 use run::nemesis::FaultTarget;
 
 use super::ProtocolCluster;
@@ -50,23 +51,34 @@ impl<R: Replica> ProtocolCluster<R> {
         laggard.or_else(|| Some(Laggard { node: None, description: self.unfinished_move()? }))
     }
 
-    /// A scheduler may begin a move of a replica at any time, so such a move only has to advance.
-    fn unfinished_move(&self) -> Option<String> {
+    /// A scheduler may begin a move of a replica at any time. So a move only has to advance in the second half of the tail.
+    fn stalled_move(&self, group: GroupId) -> Option<String> {
         let patience = self.spec.checks.liveness?.after_heal / 2;
         let since = Time::ZERO + self.world.now().since(Time::ZERO + patience);
-        let of_replica = || self.watches.all().iter().find_map(|watch| watch.stalled_move(since));
+        self.watches.of(group).stalled_move(since).filter(|_| since >= self.spec.quiet_from)
+    }
+
+    fn unfinished_move(&self) -> Option<String> {
+        let audits_moves = AuditCheck::ReplicaMoves.is_among(&self.spec.checks.monitors);
+        let mut groups = (0..self.watches.all().len() as u32).map(GroupId).filter(|_| audits_moves);
         let of_region = || self.store.as_ref()?.monitor.as_ref()?.unfinished_move();
-        of_region().or_else(|| (since >= self.spec.quiet_from).then(of_replica)?)
+        of_region().or_else(|| groups.find_map(|group| self.stalled_move(group)))
     }
 
     fn laggard_of(&self, group: GroupId, target: Index) -> Option<Laggard> {
         let members = self.members(group);
-        if members.is_joint() {
+        // A move that began just before the end has had no time to fill its learner, or to end its change.
+        let excuses_move = self.spec.placement.is_some() && self.stalled_move(group).is_none();
+        let is_due = |replica: &NodeId| match excuses_move {
+            true => members.votes(*replica),
+            false => members.contains(*replica),
+        };
+        if members.is_joint() && !excuses_move {
             let description = format!("{group} is still changing its members to {members}");
             return Some(Laggard { node: None, description });
         }
         self.live_servers().filter(|(_, server)| server.failure().is_none()).find_map(|(node, server)| {
-            let replica = server.replica(group).filter(|replica| members.contains(*replica))?;
+            let replica = server.replica(group).filter(is_due)?;
             let laggard = |description| Laggard { node: Some(node), description };
             let Some(view) = server.view(group) else {
                 return Some(laggard(format!("{node} is still reading its disk")));
