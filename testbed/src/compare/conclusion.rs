@@ -291,7 +291,9 @@ mod tests {
     fn conclusion_names_every_win() {
         let metrics = Vec::from_iter((0..METRICS.len()).filter(|metric| *metric != DROPPED));
         let sentence = variants(&[("a", [100.0; 3]), ("b", [200.0; 3])]).conclude(&metrics, false).sentence;
-        assert_eq!(metrics.iter().find(|metric| !sentence.contains(METRICS[**metric].name)), None);
+        // A metric without a winner is named too, but has no figures.
+        let is_win = |metric: &&usize| sentence.contains(&format!("{} (", METRICS[**metric].name));
+        assert_eq!(metrics.iter().find(|metric| !is_win(metric)), None);
     }
 
     #[test]
