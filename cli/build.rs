@@ -1,4 +1,4 @@
-//! Embeds the commit hash and the built-in scenarios in the binary.
+//! Embeds the commit hash, the built-in scenarios and the examples in the binary.
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
@@ -11,7 +11,8 @@ const MANIFESTS: &str = ":(top,glob)**/Cargo.toml";
 const NOT_LINKED: [&str; 2] = [":(top,exclude)seedbed", ":(top,exclude)xtask"];
 
 fn main() {
-    scenarios();
+    embed("scenarios", |path| path.strip_suffix(".toml"));
+    embed("applications", |path| Some(path).filter(|path| is_source(path)));
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR"));
     let commit = packaged(&root).or_else(|| checked_out(&root));
     println!("cargo::rustc-env=SEEDBED_COMMIT={}", commit.unwrap_or_default());
@@ -52,35 +53,39 @@ fn described(hash: &str, is_modified: bool) -> String {
     format!(" ({short}{})", if is_modified { ", modified" } else { "" })
 }
 
-/// Writes the table of built-in scenarios: the name (the path without `.toml`) and the text of each.
-fn scenarios() {
+/// Whether a file of an example is no result of running or building it.
+fn is_source(path: &str) -> bool {
+    let is_of_run = path.split('/').any(|part| part == "runs");
+    !is_of_run && [".toml", ".md", ".py", ".go", ".sh"].iter().any(|ending| path.ends_with(ending))
+}
+
+/// Writes `LINK.rs`, a table with the name and the text of each file that `name` accepts by its relative path.
+fn embed(link: &str, name: fn(&str) -> Option<&str>) {
     let mut files = Vec::new();
-    let folder = scenarios_folder();
+    let folder = linked_folder(link);
     // Cargo watches a folder recursively.
     println!("cargo::rerun-if-changed={}", folder.display());
     collect(&folder, "", &mut files);
-    files.sort();
+    let mut named = Vec::from_iter(files.iter().filter_map(|(relative, path)| Some((name(relative)?, path))));
+    named.sort();
     let mut table = String::from("&[\n");
-    for (name, path) in files {
+    for (name, path) in named {
         writeln!(table, "    ({name:?}, include_str!({path:?})),").expect("writing to a String cannot fail");
     }
     table += "]\n";
     let out = PathBuf::from(env::var_os("OUT_DIR").expect("cargo should set OUT_DIR"));
-    fs::write(out.join("scenarios.rs"), table).expect("OUT_DIR should be writable");
+    fs::write(out.join(format!("{link}.rs")), table).expect("OUT_DIR should be writable");
 }
 
-/// `scenarios` is a symbolic link to the repository's folder, and in a package a copy of it. Where git makes no symbolic
+/// The crate has a symbolic link to the repository's folder, and a package has a copy of it. Where git makes no symbolic
 /// links, as on Windows by default, the link is a file that holds its target (`core.symlinks` in git-config).
-fn scenarios_folder() -> PathBuf {
+fn linked_folder(name: &str) -> PathBuf {
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR"));
-    let link = root.join("scenarios");
+    let link = root.join(name);
     if link.is_file() {
         println!("cargo::rerun-if-changed={}", link.display());
-        return root.join(
-            fs::read_to_string(&link)
-                .expect("`scenarios` should be a folder, or a text file with the folder's path")
-                .trim(),
-        );
+        let target = fs::read_to_string(&link).expect("a link should be a text file with the folder's path");
+        return root.join(target.trim());
     }
     link
 }
@@ -89,12 +94,12 @@ fn collect(folder: &Path, prefix: &str, files: &mut Vec<(String, PathBuf)>) {
     let entries =
         fs::read_dir(folder).unwrap_or_else(|error| panic!("cannot read {}: {error}", folder.display()));
     for entry in entries {
-        let path = entry.expect("the scenario folder should be readable").path();
+        let path = entry.expect("an embedded folder should be readable").path();
         let name =
-            path.file_name().and_then(|name| name.to_str()).expect("a scenario's file name should be UTF-8");
+            path.file_name().and_then(|name| name.to_str()).expect("an embedded file's name should be UTF-8");
         if path.is_dir() {
             collect(&path, &format!("{prefix}{name}/"), files);
-        } else if let Some(name) = name.strip_suffix(".toml") {
+        } else {
             files.push((format!("{prefix}{name}"), path.clone()));
         }
     }

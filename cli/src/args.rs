@@ -555,6 +555,7 @@ pub(crate) enum ListTopic {
     Bugs,
     Labs,
     Scripts,
+    Examples,
 }
 
 #[cfg(test)]

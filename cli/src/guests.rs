@@ -84,8 +84,12 @@ fn listing(all: &[CommandSpec], spec: &RunSpec) -> String {
         let texts =
             commands.commands().map(|command| command.split_whitespace().collect::<Vec<_>>().join(" "));
         let settings = commands.variables_and_files().map(|(name, text)| format!("with {name} = {text:?}"));
+        let flags = commands.first_flags().map(|flags| format!("with first flags {flags}"));
+        let tests =
+            commands.test.iter().flat_map(|test| &test.folder).map(|it| format!("the commands in {it}"));
         let folder = (index == 0).then(|| format!("with {{here}} = {}", commands.folder.display()));
-        let new = Vec::from_iter(texts.chain(settings).chain(folder).filter(|line| !lines.contains(line)));
+        let all = texts.chain(tests).chain(flags).chain(settings).chain(folder);
+        let new = Vec::from_iter(all.filter(|line| !lines.contains(line)));
         lines.extend(new);
     }
     lines.sort_by_key(|line| line.starts_with("with "));

@@ -5,6 +5,7 @@
 
 mod args;
 mod commands;
+mod examples;
 mod exit;
 mod file_kind;
 mod guests;
@@ -21,6 +22,7 @@ mod node_program;
 mod panics;
 mod problem;
 mod progress_line;
+mod properties;
 mod scenarios;
 mod show;
 mod stopwatch;

@@ -6,9 +6,11 @@ use std::time::Duration;
 use testbed::RunSpec;
 use testbed::report::{Fired, GuestReport, NodeAnswers};
 use testbed::spec::MaelstromSpec;
+use testbed::timeline::NodeNames;
 use testbed::view::wording::{headline, plain};
 use testbed::{Bug, RunResult, Verdict};
 
+use crate::properties;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{bytes, count, counted, one_line, short, span, table};
 use crate::wrap::wrapped;
@@ -30,9 +32,9 @@ pub(crate) fn verdict(verdict: &Verdict, out: OutputStream, term: &Terminal) -> 
 }
 
 /// A line of a list of faults.
-pub(crate) fn fault(fired @ Fired { at, name, because, .. }: &Fired) -> String {
+pub(crate) fn fault(fired @ Fired { at, name, because, .. }: &Fired, names: &NodeNames) -> String {
     let cause = if *because == format!("at {at}") { String::new() } else { format!(" ({})", plain(because)) };
-    format!("  {} {name}{cause}: {}\n", plain(&at.to_string()), plain(&fired.description()))
+    format!("  {} {name}{cause}: {}\n", plain(&at.to_string()), plain(&fired.description_with(names)))
 }
 
 /// The last line of a failure's summary.
@@ -92,14 +94,14 @@ fn maelstrom_figures(
 }
 
 /// The answers and errors by node and operation.
-fn answer_table(answers: &[NodeAnswers]) -> String {
+fn answer_table(answers: &[NodeAnswers], names: &NodeNames) -> String {
     if answers.is_empty() {
         return String::new();
     }
     let mut cells = vec![Vec::from(["by node", "answers", "errors"].map(str::to_owned))];
     let mut errors = vec![Some("commonest error")];
     for row in answers {
-        let node = row.node.map_or("any".to_owned(), |node| node.to_string());
+        let node = row.node.map_or("any".to_owned(), |node| names.of(node));
         cells.push(vec![format!("  {node} {}", row.operation), count(row.answered), count(row.errors)]);
         errors.push(row.commonest_error.as_deref());
     }
@@ -110,10 +112,24 @@ fn answer_table(answers: &[NodeAnswers]) -> String {
     table(0, &cells).lines().zip(errors).map(line).collect()
 }
 
+/// The nodes and the clients.
+fn cluster(spec: &RunSpec) -> String {
+    let program = testbed::registry::summary(&spec.system);
+    let has_engine = spec.system.commands.is_none() && program.is_none();
+    let engine = if has_engine { format!(" on {}", spec.engine) } else { String::new() };
+    let number = if program.is_none_or(|program| program.has_clients) { spec.world.clients } else { 0 };
+    let clients = counted(number.into(), "client");
+    match spec.node_names().all() {
+        [] => format!("{} of {}{engine}, {clients}", counted(spec.world.nodes.into(), "node"), spec.system),
+        names if number == 0 => names.join(", "),
+        names => format!("{}, {clients}", names.join(", ")),
+    }
+}
+
 /// The whole report of a run that took `took` on this machine.
 pub(crate) fn report(
     spec: &RunSpec,
-    RunResult { report, measurements, guests, answers, warnings, .. }: &RunResult,
+    RunResult { report, measurements, guests, answers, warnings, load_start, .. }: &RunResult,
     took: Duration,
     verbose: bool,
     out: OutputStream,
@@ -123,15 +139,10 @@ pub(crate) fn report(
     let mut line = |label: &str, value: String| {
         let _ = writeln!(text, "{label:<11} {value}");
     };
-    let world = &spec.world;
+    let names = spec.node_names();
     let bug = report.bug.map_or(String::new(), |bug| format!(", with the bug {bug} planted"));
     line("scenario", format!("{}, seed {}{bug}", report.scenario, report.seed));
-    let program = testbed::registry::summary(&spec.system);
-    let has_engine = spec.system.commands.is_none() && program.is_none();
-    let engine = if has_engine { format!(" on {}", spec.engine) } else { String::new() };
-    let clients = if program.is_none_or(|program| program.has_clients) { world.clients } else { 0 };
-    let (nodes, clients) = (counted(world.nodes.into(), "node"), counted(clients.into(), "client"));
-    line("cluster", format!("{nodes} of {}{engine}, {clients}", spec.system));
+    line("cluster", cluster(spec));
     line("verdict", verdict(&report.verdict, out, term));
     let simulated = Duration::from_nanos(report.simulated.0);
     line(
@@ -144,17 +155,22 @@ pub(crate) fn report(
             count(report.world.events)
         ),
     );
+    if spec.has_start_up() {
+        line("start-up", span(Duration::from_nanos(load_start.0)));
+    }
     let operations = &report.operations;
-    line(
-        "operations",
-        format!(
-            "{} invoked, {} answered, {} of unknown outcome, {} still open",
-            count(operations.invoked),
-            count(operations.answered),
-            count(operations.unknown),
-            count(operations.open)
-        ),
-    );
+    if spec.world.clients > 0 || operations.invoked > 0 {
+        line(
+            "operations",
+            format!(
+                "{} invoked, {} answered, {} of unknown outcome, {} still open",
+                count(operations.invoked),
+                count(operations.answered),
+                count(operations.unknown),
+                count(operations.open)
+            ),
+        );
+    }
     line(
         "messages",
         format!(
@@ -215,16 +231,17 @@ pub(crate) fn report(
         line("warning", "the preload outlasted the warm-up; give it more time with `preload`".to_owned());
     }
     for warning in warnings {
-        line("warning", warning.to_string());
+        line("warning", names.reword(&warning.to_string()));
     }
     // A command promises nothing to Seedbed, so the fault limit matters only where it has had an effect.
     if guests.is_none() || report.extent.withheld > 0 || !report.extent.damaged.is_empty() {
-        line("faults", report.extent.to_string());
+        line("faults", names.reword(&report.extent.to_string()));
     }
     line("digest", report.digest.to_string());
     text += &evidence(&report.verdict);
-    if guests.is_some() {
-        text += &answer_table(answers);
+    if let Some(guests) = guests {
+        text += &answer_table(answers, &names);
+        text += &properties::run_table(&guests.properties, verbose);
     }
     let shown = report.counts().filter(|(_, n)| verbose || *n > 0);
     let table_lines: Vec<_> = shown.map(|(name, n)| vec![name.to_owned(), count(n)]).collect();
@@ -241,7 +258,7 @@ pub(crate) fn report(
     if earlier > 0 {
         let _ = writeln!(text, "  {earlier} earlier ones; --verbose lists them");
     }
-    text.extend(report.faults().skip(earlier).map(fault));
+    text.extend(report.faults().skip(earlier).map(|fired| fault(fired, &names)));
     if report.verdict == Verdict::Ok {
         text += &unreached(report.bug, out, term);
         if operations.invoked > 0 && operations.answered == 0 {

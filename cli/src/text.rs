@@ -63,14 +63,15 @@ pub(crate) fn percent(part: u64, whole: u64) -> String {
     }
 }
 
-/// `1 seed`, `2 seeds`, `3 crashes`.
+/// `1 seed`, `2 seeds`, `3 crashes`, `4 properties`.
 pub(crate) fn counted(number: u64, what: &str) -> String {
-    let ending = match number {
-        1 => "",
-        _ if what.ends_with(['s', 'h']) => "es",
-        _ => "s",
+    let noun = match what.strip_suffix("ty") {
+        _ if number == 1 => what.to_owned(),
+        Some(stem) => format!("{stem}ties"),
+        None if what.ends_with(['s', 'h']) => format!("{what}es"),
+        None => format!("{what}s"),
     };
-    format!("{} {what}{ending}", count(number))
+    format!("{} {noun}", count(number))
 }
 
 /// Formats a table. The first column is aligned left, and the others right.

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use testbed::programs::Testbed;
 use testbed::registry::Protocol;
-use testbed::replay::SavedRun;
+use testbed::replay::{ReplayFile, SavedRun};
 use testbed::report::Finding;
 use testbed::scenario::{Scenario, Seeds, Source};
 use testbed::show::{self, Logging};
@@ -191,8 +191,31 @@ impl Trial {
             None => Scenario::parse("test.toml", &self.default_scenario(workload), &self.set),
         };
         let scenario = scenario.unwrap_or_else(|error| panic!("{error}"));
-        let tally = self.sweep(&scenario);
-        self.require_evidence(&scenario, &tally);
+        self.run_seeds(&scenario);
+    }
+
+    /// Runs the [scenario](Self::scenario) as it is, with its own services and test. `prepare` runs once before, for
+    /// example to build their programs.
+    ///
+    /// # Panics
+    /// As [`run`](Self::run) does. Also if a property that must be reached, or sometimes be true, never is.
+    #[track_caller]
+    pub fn run_scenario(self, prepare: impl FnOnce()) {
+        let file =
+            self.scenario.as_ref().expect("a test without parameters and result needs `scenario = \"FILE\"`");
+        assert!(self.workload.is_empty(), "give `keys`, `mix` and `rate` in the scenario, or with `set`");
+        prepare();
+        let scenario = Scenario::load(file, &self.set).unwrap_or_else(|error| panic!("{error}"));
+        match std::env::var_os(REPLAY) {
+            Some(path) => self.replay_of_scenario(&scenario, Path::new(&path)),
+            None => self.run_seeds(&scenario),
+        }
+    }
+
+    #[track_caller]
+    fn run_seeds(&self, scenario: &Scenario) {
+        let tally = self.sweep(scenario);
+        self.require_evidence(scenario, &tally);
         let asked = scenario.sometimes();
         let missed: Vec<_> = tally.missed(&asked).into_iter().map(|some| some.situation.as_str()).collect();
         assert!(
@@ -212,7 +235,7 @@ impl Trial {
         // With properties or a command, the verdict names a better cause than the missing answers.
         let needs_answers = match setup.filter(|setup| setup.has_properties || setup.command.is_some()) {
             Some(setup) => setup.has_clients && tally.ok > 0,
-            None => true,
+            None => scenario.has_clients(),
         };
         assert!(
             !(needs_answers && tally.is_silent()),
@@ -250,6 +273,9 @@ impl Trial {
         let Some(record) = failure else {
             let shows_nothing = sweep.caveats_of(&sweep.scenarios[0]).contains(&Caveat::OnlyKnownFindings);
             assert!(!shows_nothing, "no run passed, and known findings may hide others");
+            let missed = sweep.scenarios[0].properties.missed();
+            let missed = Vec::from_iter(missed.map(|(name, status)| format!("  {status}: {name}")));
+            assert!(missed.is_empty(), "these properties show nothing:\n{}", missed.join("\n"));
             return sweep.total();
         };
         let seed = record.seed();
@@ -280,14 +306,16 @@ impl Trial {
         let spec = match shrunk {
             None => spec,
             Some(ShrunkRun { spec, report, before, after, cut_short, .. }) => {
-                let _ = writeln!(
-                    text,
-                    "shrunk to {} and {}, from {} and {}",
-                    counted(after.faults, "fault"),
-                    counted(after.operations, "operation"),
-                    before.faults,
-                    before.operations
-                );
+                let faults = counted(after.faults, "fault");
+                text += &if scenario.has_clients() {
+                    let operations = counted(after.operations, "operation");
+                    format!(
+                        "shrunk to {faults} and {operations}, from {} and {}\n",
+                        before.faults, before.operations
+                    )
+                } else {
+                    format!("shrunk to {faults}, from {}\n", before.faults)
+                };
                 if cut_short {
                     text += "  shrinking stopped early; a longer `shrink_for` may find a smaller run\n";
                 }
@@ -320,9 +348,9 @@ impl Trial {
             std::env::var(LOG).ok().map(|text| text.parse().unwrap_or_else(|error| panic!("{LOG}: {error}")));
         let logging = filter.map(|filter| Logging { filter, echo: Box::new(|line| println!("{line}")) });
         let (run, timeline) = show::record(&replay.spec, Keep::default(), logging);
-        let html =
-            page::html(&[show::run_chapter(&replay.spec, &run.report, self.replay_command(file))
-                .pack(Some(timeline), 1)]);
+        let html = page::html(&[
+            show::result_chapter(&replay.spec, &run, self.replay_command(file)).pack(Some(timeline), 1)
+        ]);
         let path = self.file("html");
         let line = match std::fs::create_dir_all(folder()).and_then(|()| std::fs::write(&path, html)) {
             Ok(()) => format!("see it: {}\n", path.display()),
@@ -349,7 +377,27 @@ impl Trial {
             println!("skipped: {REPLAY} belongs to the test {}", replay.spec.system.name);
             return;
         }
-        let (verdict, page) = self.replay_to_page(&replay, path);
+        self.judge_replay(&replay, path);
+    }
+
+    /// A replay may come from anywhere, so it runs only with the scenario's own commands.
+    fn replay_of_scenario(&self, scenario: &Scenario, path: &Path) {
+        let file = ReplayFile::load_with_commands(path).unwrap_or_else(|error| panic!("{REPLAY}: {error}"));
+        let ReplayFile::Run(replay) = file else { panic!("{REPLAY}: this is no replay of a run") };
+        let own = scenario.spec(replay.spec.seed, None).unwrap_or_else(|error| panic!("{error}"));
+        if replay.spec.scenario != own.scenario {
+            println!("skipped: {REPLAY} belongs to the scenario {}", replay.spec.scenario);
+            return;
+        }
+        assert!(
+            replay.spec.system == own.system,
+            "{REPLAY} has other commands than the scenario; if you trust them, use `seedbed replay --allow-commands`"
+        );
+        self.judge_replay(&replay, path);
+    }
+
+    fn judge_replay(&self, replay: &SavedRun, path: &Path) {
+        let (verdict, page) = self.replay_to_page(replay, path);
         if let Verdict::Violation(finding) = &verdict {
             panic!("the replay fails\n{}{page}", reason(finding));
         }

@@ -104,11 +104,13 @@ pub fn explain_spec(
 ) -> Result<Explanation, DoesNotFail> {
     // A timeline knows the time of a monitor's violation only if it follows the events. It need not keep them.
     let (original, timeline) = record(spec, Keep { events: 1, ..Keep::default() }, None);
-    let mut report = original.report;
-    let Verdict::Violation(finding) = &report.verdict else {
-        return Err(DoesNotFail { verdict: report.verdict });
+    let Verdict::Violation(finding) = &original.report.verdict else {
+        return Err(DoesNotFail { verdict: original.report.verdict });
     };
-    let failure = timeline.blame.map_or(report.simulated, |blame| blame.at);
+    // Futures are planned in the time of the spec, and the explanation is told in that of the run.
+    let mut report = Report { fired: original.fired_in_spec_time(), ..original.report.clone() };
+    let failed_at = timeline.blame.map_or(report.simulated, |blame| blame.at);
+    let failure = original.spec_time(failed_at);
     let mut base = spec.clone();
     // Some checks (liveness, locks, costs, expectations) fail only at the end of a run, so reruns must be full length.
     // For any other check, a rerun can stop soon after the time of the original failure.
@@ -157,6 +159,9 @@ pub fn explain_spec(
     {
         curve.insert(index, measure(at));
     }
+    for chance in &mut curve {
+        chance.at = original.load_start + chance.at.since(Time::ZERO);
+    }
     let describe_jump = |[before, after]: [Chance; 2]| {
         let keep = Keep { until: after.at + GRACE, ..Keep::default() };
         let (_, timeline) = record(spec, keep, None);
@@ -166,7 +171,11 @@ pub fn explain_spec(
         let mut steps = ends.into_iter().map(|end| story::tell_within(&timeline, before.at..=end, STEPS_MAX));
         Jump { before, after, steps: steps.find(|steps| !steps.is_empty()).unwrap_or_default() }
     };
-    Ok(Explanation { failure, jumps: jumps(&curve).into_iter().map(describe_jump).collect(), curve })
+    Ok(Explanation {
+        failure: failed_at,
+        jumps: jumps(&curve).into_iter().map(describe_jump).collect(),
+        curve,
+    })
 }
 
 struct FailureProbabilityEstimator<'a> {

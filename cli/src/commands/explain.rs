@@ -170,9 +170,9 @@ fn chapters(args: &ExplainArgs, replay: &SavedRun, explanation: &Explanation) ->
         .map(|step| [seconds(step.at.0), step.sentence.clone(), step.holds.join("; ")]);
     chapter.table("At the jumps", ["Time", "What happened", "Nodes afterwards"], steps);
     let (run, timeline) = show::record(&replay.spec, Keep::default(), None);
-    let run = show::run_chapter(
+    let run = show::result_chapter(
         &replay.spec,
-        &run.report,
+        &run,
         replay_line(&args.replay, replay.spec.system.commands.is_some()),
     );
     vec![chapter.pack(None, 2), run.pack(Some(timeline), 2)]

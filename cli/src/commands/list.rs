@@ -8,6 +8,7 @@ use testbed::report::SITUATIONS;
 use testbed::{Bug, measure, scenario};
 
 use crate::args::{ListArgs, ListTopic};
+use crate::examples;
 use crate::exit::Exit;
 use crate::labs::LABS;
 use crate::lessons;
@@ -66,6 +67,7 @@ fn entries(topic: ListTopic) -> Vec<(String, String)> {
         ListTopic::Scripts => {
             lessons::SCRIPTS.map(|(name, text)| (name.to_owned(), lessons::about(text))).into()
         }
+        ListTopic::Examples => examples::all().map(|(name, about)| (name, about.to_owned())).collect(),
         ListTopic::Bugs => Bug::all().map(|bug| (bug.name().to_owned(), bug.about().to_owned())).collect(),
     }
 }

@@ -1,6 +1,7 @@
 //! `seedbed new`: writes a scenario or a crate to start from.
 
 mod command;
+mod folder;
 mod node;
 mod skeleton;
 mod start;
@@ -11,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueHint};
 
+use crate::examples;
 use crate::exit::Exit;
 use crate::labs::{self, Lab};
 use crate::language::Language;
@@ -24,7 +26,7 @@ pub(crate) struct NewArgs {
     /// The file or crate folder to create; - is stdout. Existing files are never overwritten
     #[arg(default_value = "-", value_hint = ValueHint::FilePath)]
     pub(crate) file: PathBuf,
-    /// The scenario to copy; `seedbed list scenarios` shows the built-in ones
+    /// The scenario or the example to copy; `seedbed list scenarios` and `seedbed list examples` show them
     #[arg(long, value_name = "NAME", default_value = "template", value_hint = ValueHint::FilePath)]
     pub(crate) from: PathBuf,
     /// Write a crate instead: a service and its test
@@ -67,6 +69,10 @@ pub(crate) fn run(args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
     if let Some(template) = start::template(args) {
         return start::run(template, args, term);
     }
+    let files = examples::files(&args.from);
+    if !files.is_empty() && !args.from.is_file() {
+        return write_example(args, files, term);
+    }
     let text = scenarios::read(&args.from)?;
     if args.file == Path::new("-") {
         term.data(&text);
@@ -78,6 +84,21 @@ pub(crate) fn run(args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
     term.write(
         OutputStream::Stdout,
         &format!("wrote {file}; run it with\n  {} run {file}\n", quoted(&myself())),
+    );
+    Ok(Exit::Holds)
+}
+
+fn write_example(args: &NewArgs, files: Vec<(&str, &str)>, term: &Terminal) -> Result<Exit, Problem> {
+    // Several files cannot go to stdout.
+    let own_name = Path::new(args.from.file_name().unwrap_or_default());
+    let path = if args.file == Path::new("-") { own_name } else { &args.file };
+    folder::write(path, files)?;
+    let folder = quoted(&path.display().to_string());
+    let scenario = quoted(&path.join(examples::SCENARIO).display().to_string());
+    let sweep = format!("{} sweep {scenario} --for 2min --max-failures 1", quoted(&myself()));
+    term.write(
+        OutputStream::Stdout,
+        &format!("wrote {folder}; read its README.md, and find its bug with\n  {sweep}\n"),
     );
     Ok(Exit::Holds)
 }

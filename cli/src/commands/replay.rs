@@ -14,7 +14,7 @@ use testbed::report::Fired;
 use testbed::trail::{Recorder, Trail};
 use testbed::view::page::Chapter;
 use testbed::view::wording::{headline, plain};
-use testbed::{Digest, Report, RunContext};
+use testbed::{Digest, Report, RunContext, RunResult};
 
 use super::{refresh, replay_line, reproduce, retrace, stop_early};
 use crate::args::{ExpectedResult, ReplayArgs, ScenarioChanges};
@@ -84,8 +84,8 @@ fn replay_run(
         let context = RunContext::tracing(trace);
         args.view.run(&replay.spec, context, &mut || None, term).expect("a run without limits should finish")
     })?;
-    let report = run.report;
-    let same = replay.is_reproduced_by(&report);
+    let report = &run.report;
+    let same = replay.is_reproduced_by(report);
     let mut text = format!("{}\n", term.paint(out, Style::Bold, file.display()));
     text += &format!("scenario    {}, seed {}\n", report.scenario, report.seed);
     text += &notes(replay, term.folder(out));
@@ -103,7 +103,7 @@ fn replay_run(
         Exit::of(&report.verdict)
     } else {
         text += &format!("{}\n", term.paint(out, Style::Red, "diverged"));
-        text += &divergence(replay, &report, out, term);
+        text += &divergence(replay, report, out, term);
         // Another binary explains a divergence better than a trace does.
         if !args.refresh && differences.is_empty() {
             text += &locate_divergence(replay, report.digest, args.against.as_deref())?;
@@ -113,7 +113,7 @@ fn replay_run(
     text.extend(refreshed.as_ref().map(|outcome| outcome.text.as_str()));
     term.write_summary(out, &(text + "\n"));
     if let Some(timeline) = timeline {
-        views.add(&chapter(file, replay, &report), timeline)?;
+        views.add(&chapter(file, replay, &run), timeline)?;
     }
     let saved = json!({
         "verdict": replay.verdict,
@@ -135,14 +135,14 @@ fn replay_run(
 }
 
 /// The chapter for a replay whose rerun produced `report`.
-pub(super) fn chapter(file: &Path, replay: &SavedRun, report: &Report) -> Chapter {
-    let mut chapter = testbed::show::run_chapter(
+pub(super) fn chapter(file: &Path, replay: &SavedRun, run: &RunResult) -> Chapter {
+    let mut chapter = testbed::show::result_chapter(
         &replay.spec,
-        report,
+        run,
         replay_line(file, replay.spec.system.commands.is_some()),
     );
     chapter.title = file.display().to_string();
-    if report.digest != replay.digest {
+    if run.report.digest != replay.digest {
         chapter.facts.push((
             "Differs from the saved run",
             format!("when saved: {}", headline(&replay.verdict.to_string())),

@@ -6,7 +6,7 @@ use serde_json::json;
 use testbed::checker::formats::{edn, jsonl};
 use testbed::plan::Plan;
 use testbed::scenario::KnownFinding;
-use testbed::show::run_chapter;
+use testbed::show::result_chapter;
 use testbed::view::page::{Chapter, Tone};
 use testbed::{RunContext, RunSpec, Seed, Verdict};
 
@@ -17,6 +17,7 @@ use crate::guests;
 use crate::limits::Limits;
 use crate::lines::LineWriter;
 use crate::problem::Problem;
+use crate::properties;
 use crate::scenarios;
 use crate::show;
 use crate::stopwatch::Stopwatch;
@@ -81,6 +82,7 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
         if let Some(guests) = &run.guests {
             document["unsupported_calls"] = json!(guests.unsupported_calls);
             document["gaps"] = json!(guests.gaps);
+            document["properties"] = properties::document(&guests.properties);
         }
         term.json(&document);
     }
@@ -95,7 +97,7 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     }
     term.write_summary(out, &text);
     if let Some(timeline) = timeline {
-        views.add(&run_chapter(&spec, report, again), timeline)?;
+        views.add(&result_chapter(&spec, &run, again), timeline)?;
     }
     views.finish()?;
     Ok(Exit::of(&report.verdict))

@@ -9,7 +9,7 @@ use serde_json::json;
 use testbed::RunSpec;
 use testbed::Seed;
 use testbed::scenario::{Scenario, Source};
-use testbed::show::run_chapter;
+use testbed::show::result_chapter;
 use testbed::shrink::{Effort, Progress, ShrunkRun, Size, shrink_spec_apart};
 
 use super::{record, reject_unreachable_bug, replay_line};
@@ -33,7 +33,7 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
     let show_run = |spec: &RunSpec, again: String| {
         if args.view.is_wanted() {
             let (run, timeline) = args.view.record(spec, term);
-            views.add(&run_chapter(spec, &run.report, again), timeline)?;
+            views.add(&result_chapter(spec, &run, again), timeline)?;
         }
         views.finish()
     };
@@ -102,14 +102,15 @@ fn default_output_path(target: &Path, spec: &RunSpec) -> PathBuf {
 }
 
 fn size(size: &Size) -> String {
-    format!(
-        "{}, {}, {}, {}, {}",
-        counted(size.faults as u64, "fault"),
-        counted(size.operations as u64, "operation"),
-        counted(size.clients.into(), "client"),
-        counted(size.nodes.into(), "node"),
-        span(Duration::from_nanos(size.time.0)),
-    )
+    let mut parts = vec![counted(size.faults as u64, "fault")];
+    // A user's own test has no clients.
+    if size.clients > 0 {
+        parts.push(counted(size.operations as u64, "operation"));
+        parts.push(counted(size.clients.into(), "client"));
+    }
+    parts.push(counted(size.nodes.into(), "node"));
+    parts.push(span(Duration::from_nanos(size.time.0)));
+    parts.join(", ")
 }
 
 fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term: &Terminal) -> String {
@@ -121,7 +122,8 @@ fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term
     }
     text += &format!("verdict     {}\n", show::verdict(&shrunk.report.verdict, out, term));
     text += &show::evidence(&shrunk.report.verdict);
-    text.extend(shrunk.report.faults().map(show::fault));
+    let names = shrunk.spec.node_names();
+    text.extend(shrunk.report.faults().map(|fired| show::fault(fired, &names)));
     let again = replay_line(path, shrunk.spec.system.commands.is_some());
     text + &show::reproduce_line(&again, out, term)
 }

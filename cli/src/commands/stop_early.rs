@@ -6,8 +6,9 @@ use std::path::Path;
 use std::time::Duration;
 
 use testbed::replay::SavedRun;
+use testbed::timeline::NodeNames;
 use testbed::units::format_duration;
-use testbed::{DiskEntry, FileView, RunContext, RunResult};
+use testbed::{DiskEntry, FileView, NodeId, RunContext, RunResult};
 
 use super::replay::chapter;
 use crate::args::ReplayArgs;
@@ -58,20 +59,20 @@ pub(super) fn run(
     })?;
     let mut text = format!("stopped     at {:?}\n", Duration::from_nanos(run.report.simulated.0));
     if let Some(folder) = &args.keep {
-        keep(&run, folder).map_err(|error| Problem::Write(folder.clone(), error))?;
+        keep(&run, &spec.node_names(), folder).map_err(|error| Problem::Write(folder.clone(), error))?;
         text += &format!("kept        the folder of each node in {}\n", folder.display());
     }
     term.write_summary(OutputStream::Stdout, &text);
     if let Some(timeline) = timeline {
-        views.add(&chapter(file, replay, &run.report), timeline)?;
+        views.add(&chapter(file, replay, &run), timeline)?;
     }
     views.finish().map(|()| Exit::Holds)
 }
 
-/// Writes `n1/` and `n1.log` for each node. A simulated path has no `..`, so none leaves the folder.
-fn keep(run: &RunResult, folder: &Path) -> io::Result<()> {
+/// Writes a folder and a log for each node, as in `n1/` and `n1.log`. A simulated path has no `..`, so none leaves the folder.
+fn keep(run: &RunResult, names: &NodeNames, folder: &Path) -> io::Result<()> {
     for (number, disk) in (1..).zip(&run.disks) {
-        let root = folder.join(format!("n{number}"));
+        let root = folder.join(names.of(NodeId(number)));
         fs::create_dir_all(&root)?;
         for DiskEntry { path, file, .. } in disk {
             let path = root.join(&**path);
@@ -81,7 +82,7 @@ fn keep(run: &RunResult, folder: &Path) -> io::Result<()> {
     }
     for (machine, lines) in run.guests.iter().flat_map(|guests| &guests.output) {
         let text: String = lines.iter().map(|(at, line)| format!("{at} {line}\n")).collect();
-        fs::write(folder.join(format!("{machine}.log")), text)?;
+        fs::write(folder.join(format!("{}.log", names.of(*machine))), text)?;
     }
     let core_error = run.guests.as_ref().and_then(|guests| guests.core_error.as_ref());
     core_error.map_or(Ok(()), |error| Err(io::Error::other(format!("a core file is incomplete: {error}"))))

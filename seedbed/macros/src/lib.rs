@@ -5,8 +5,8 @@ use proc_macro::{Delimiter, Group, Ident, Punct, Spacing, Span, TokenStream, Tok
 /// Turns a function that sets up a testbed into a test.
 ///
 /// `#[seedbed::test(nodes = 3, seeds = 0..200)]` calls the methods `nodes` and `seeds` of `seedbed::Trial` with these
-/// values, and then `run` with the function. A function without parameters must return a protocol, which is passed to
-/// `run_protocol`.
+/// values, and then `run` with the function. A function without parameters may return a protocol, which is passed to
+/// `run_protocol`. One without a result is passed to `run_scenario`.
 ///
 /// It also calls `seedbed::intercept_std!` for the test binary.
 #[proc_macro_attribute]
@@ -17,6 +17,7 @@ pub fn test(settings: TokenStream, function: TokenStream) -> TokenStream {
     else {
         return error(Span::call_site(), "`#[seedbed::test]` must be placed on a function");
     };
+    let has_result = !matches!(signature.next(), Some(TokenTree::Group(_)));
     let calls = match calls(settings) {
         Ok(calls) => calls,
         Err(at) => return error(at, "expected `name = value`, as in `nodes = 3, seeds = 0..200`"),
@@ -39,11 +40,13 @@ pub fn test(settings: TokenStream, function: TokenStream) -> TokenStream {
     body.extend(block.stream());
     body.extend(calls);
     let mut argument = TokenStream::from(TokenTree::Ident(name));
-    let run = if parameters.stream().is_empty() {
+    let run = if !parameters.stream().is_empty() {
+        "run"
+    } else if has_result {
         argument.extend([in_parentheses(TokenStream::new())]);
         "run_protocol"
     } else {
-        "run"
+        "run_scenario"
     };
     body.extend([punct('.'), ident(run, Span::call_site()), in_parentheses(argument)]);
     let mut item: TokenStream = function[..attributes].iter().cloned().collect();

@@ -1,4 +1,4 @@
-//! Wakes the tasks that wait for a change on one machine.
+//! Wakes the tasks that wait for a change, such as one on their machine.
 
 use std::cell::RefCell;
 use std::future::poll_fn;
@@ -7,10 +7,11 @@ use std::task::{Poll, Waker};
 
 /// Any change wakes all waiting tasks, and each tests its condition again. That needs no stop of a guest, so it is cheap.
 #[derive(Clone, Default)]
-pub(crate) struct Changes(Rc<RefCell<Vec<Waker>>>);
+pub struct Changes(Rc<RefCell<Vec<Waker>>>);
 
 impl Changes {
-    pub(crate) fn announce(&self) {
+    /// Wakes all waiting tasks.
+    pub fn announce(&self) {
         self.0.take().into_iter().for_each(Waker::wake);
     }
 
@@ -22,7 +23,7 @@ impl Changes {
     }
 
     /// Waits until `condition` gives a value.
-    pub(crate) async fn until<T>(&self, mut condition: impl FnMut() -> Option<T>) -> T {
+    pub async fn until<T>(&self, mut condition: impl FnMut() -> Option<T>) -> T {
         poll_fn(|context| {
             let value = condition();
             if value.is_none() {

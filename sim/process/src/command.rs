@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 use std::{env, fs, io};
 
+use contract::Address;
 use nix::libc;
 use nix::unistd::{AccessFlags, access};
 use program::Node;
@@ -20,6 +21,7 @@ use crate::limits::Excess;
 use crate::observer::{Observation, Observer};
 use crate::pipe::{CAPACITY, Reader, Writer, pipe, unless_blocked};
 use crate::process::{Exit, INIT, Inheritance, Process};
+use crate::signal::Signal;
 use crate::thread::Thread;
 use crate::trace::{Tracee, core_file};
 
@@ -42,6 +44,20 @@ pub struct Command {
     pub environment: BTreeMap<String, String>,
     /// Whether its standard output poses as a terminal. Most runtimes then write each line at once (setbuf(3)).
     pub has_terminal: bool,
+    /// Folders of the host that come before the system's on its `PATH`.
+    pub path_folders: Vec<PathBuf>,
+}
+
+/// A signal that asks a program to end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum StopSignal {
+    /// `SIGTERM`.
+    Terminate,
+    /// `SIGINT`.
+    Interrupt,
+    /// `SIGQUIT`.
+    Quit,
 }
 
 impl Command {
@@ -52,6 +68,11 @@ impl Command {
             arguments: arguments.into_iter().map(T::into).collect(),
             ..Self::default()
         }
+    }
+
+    /// Whether a folder is on the `PATH` of every command.
+    pub fn is_system_folder(folder: &Path) -> bool {
+        env::split_paths(PATH).any(|known| known == folder)
     }
 
     /// The absolute path of the program.
@@ -105,6 +126,11 @@ impl Linux {
     /// See [`WorldSettings::poll_slack`](sim::config::WorldSettings::poll_slack).
     pub fn set_poll_slack(&self, slack: Duration) {
         self.0.brake.slack.set(slack.as_nanos() as u64);
+    }
+
+    /// Gives machines further names. The first of each is its host name, and several machines may share a name.
+    pub fn name_machines(&self, names: BTreeMap<Address, Vec<String>>) {
+        self.0.files.host_names.set(names);
     }
 
     /// Lets guests read a file or folder of the host that their own `/tmp` or `/data` would hide.
@@ -210,7 +236,7 @@ impl Linux {
         let project = kernel.files.project.get().map(Project::folder).filter(|folder| folder.is_dir());
         let mut real = std::process::Command::new(&real_path);
         real.arg0(&path).args(&command.arguments).current_dir(project.unwrap_or(Path::new("/")));
-        real.env_clear().env("PATH", format!("{folder}:{PATH}")).envs(ENVIRONMENT);
+        real.env_clear().env("PATH", self.search_path(command, folder)).envs(ENVIRONMENT);
         if command.has_terminal {
             real.envs(PLAIN_TERMINAL);
         }
@@ -222,14 +248,49 @@ impl Linux {
         Ok(tracee)
     }
 
+    /// The `PATH` of a command whose program lies in `own`.
+    fn search_path(&self, command: &Command, own: &str) -> String {
+        let mut folders = Vec::new();
+        for folder in &command.path_folders {
+            self.reveal(folder);
+            folders.push(self.0.files.disguise(folder).display().to_string());
+        }
+        // A shell lies beside the system's Python, which must not hide that of a virtual environment.
+        let place = if Command::is_system_folder(own.as_ref()) { folders.len() } else { 0 };
+        folders.insert(place, own.to_owned());
+        format!("{}:{PATH}", folders.join(":"))
+    }
+
+    /// A command's first process, and the others of its group.
+    fn group_of(&self, child: &Child) -> Vec<Rc<Process>> {
+        let id = child.process.id;
+        let is_member = |process: &&Rc<Process>| process.id == id || process.state.borrow().group == id;
+        self.0.processes.borrow().values().filter(is_member).cloned().collect()
+    }
+
     /// Kills a command's first process, and the others of its group.
     pub fn kill(&self, child: &Child) {
-        let processes = Vec::from_iter(self.0.processes.borrow().values().cloned());
-        for process in processes {
-            if process.id == child.process.id || process.state.borrow().group == child.process.id {
-                self.0.end_process(&process, Exit::Signal(libc::SIGKILL));
-            }
+        for process in self.group_of(child) {
+            self.0.end_process(&process, Exit::Signal(libc::SIGKILL));
         }
+    }
+
+    /// Sends a signal to a command's first process, and to the others of its group.
+    pub fn signal(&self, child: &Child, signal: StopSignal) {
+        let number = match signal {
+            StopSignal::Terminate => libc::SIGTERM,
+            StopSignal::Interrupt => libc::SIGINT,
+            StopSignal::Quit => libc::SIGQUIT,
+        };
+        for process in self.group_of(child) {
+            self.0.signal(&process, Signal::new(number, libc::SI_USER, INIT));
+        }
+    }
+
+    /// Waits until those processes have ended.
+    pub async fn wait_for_group(&self, child: &Child) {
+        let has_ended = || self.group_of(child).iter().all(|process| process.exit.get().is_some());
+        self.0.changes.until(|| has_ended().then_some(())).await;
     }
 
     /// Writes a core file of each live process. `path` gets the name of its program, and its id.

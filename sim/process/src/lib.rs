@@ -6,7 +6,7 @@
 //! | A guest uses | and gets |
 //! |---|---|
 //! | `/data` | the node's simulated disk |
-//! | `/tmp`, `/dev/shm` | memory that a restart empties |
+//! | `/tmp`, `/dev/shm`, [`SDK_FOLDER`] | memory that a restart empties |
 //! | `/proc`, `/sys`, `/dev`, names of users and hosts | a few fixed files |
 //! | [`HERE`] | the folder of a [`Project`], read-only |
 //! | any other path | the host's files, read-only |
@@ -46,6 +46,7 @@ mod descriptor;
 mod epoll;
 mod files;
 mod gap;
+mod hosts;
 mod kernel;
 mod limits;
 mod mappings;
@@ -59,8 +60,9 @@ mod thread;
 mod trace;
 
 pub use busy::guest_cpu_time;
-pub use command::{Child, Command, Input, Linux, Output, StartError};
-pub use files::{DATA, HERE, MappedFiles, Project};
+pub use changes::Changes;
+pub use command::{Child, Command, Input, Linux, Output, StartError, StopSignal};
+pub use files::{DATA, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER};
 pub use gap::Gap;
 pub use limits::Excess;
 pub use observer::{Observation, Observer};

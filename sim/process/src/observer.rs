@@ -57,6 +57,13 @@ pub enum Observation<'a> {
     },
     /// It has asked for a part of Linux that this crate lacks. That includes each unsupported call.
     Gap(&'a Gap),
+    /// It writes to [`SDK_FILE`](crate::SDK_FILE).
+    SdkOutput {
+        /// The id of its process.
+        process: i32,
+        /// The content.
+        bytes: &'a [u8],
+    },
 }
 
 /// Takes the observations of one machine.

@@ -80,6 +80,8 @@ pub(crate) struct Disk {
     pub(crate) stalled: Vec<SlabTicket>,
     /// The result of the latest [`Disk::lose_file`].
     pub(crate) lost_file: Option<Rc<str>>,
+    /// The only paths that a fault may now damage or remove. `None` allows all.
+    pub(crate) damage_targets: Option<Vec<Rc<str>>>,
 }
 
 impl Disk {
@@ -108,6 +110,7 @@ impl Disk {
             faults: DiskFaults::new(keys.key(Purpose::TROUBLE, node)),
             stalled: Vec::new(),
             lost_file: None,
+            damage_targets: None,
         }
     }
 
@@ -217,7 +220,9 @@ impl Disk {
 
     /// Removes a random file or folder from a disk without power. Returns its path.
     pub(crate) fn lose_file(&mut self) -> Option<Rc<str>> {
-        let (paths, draw) = (self.tree.below(""), self.faults.draw(FaultDecisionKind::LostFile));
+        let mut paths = self.tree.below("");
+        paths.retain(|path| self.may_damage(path));
+        let draw = self.faults.draw(FaultDecisionKind::LostFile);
         let last = paths.len().checked_sub(1);
         self.lost_file =
             last.map(|last| Rc::clone(&paths[up_to(last as u64, wide(draw[0], draw[1])) as usize]));
@@ -268,12 +273,18 @@ impl Disk {
             .map_or(FlushFate::Done, |_| FlushFate::Fails(manner))
     }
 
+    fn may_damage(&self, path: &Rc<str>) -> bool {
+        self.damage_targets.as_ref().is_none_or(|targets| targets.contains(path))
+    }
+
     /// A random sector of a written page, if any file has one.
     fn random_sector(&self, bits: u64) -> Option<(SharedInode, u64)> {
-        let pages: u64 = self.tree.files().map(|file| file.borrow().written_pages().count() as u64).sum();
+        let files =
+            || self.tree.named_files().filter(|(path, _)| self.may_damage(path)).map(|(_, file)| file);
+        let pages: u64 = files().map(|file| file.borrow().written_pages().count() as u64).sum();
         let sector = up_to((pages * 8).checked_sub(1)?, bits);
         let mut page = sector / 8;
-        for file in self.tree.files() {
+        for file in files() {
             let count = file.borrow().written_pages().count() as u64;
             if page < count {
                 let number = file.borrow().written_pages().nth(page as usize)?;

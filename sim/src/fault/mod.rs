@@ -43,6 +43,7 @@ pub(crate) mod wipe;
 
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
+use std::rc::Rc;
 
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
@@ -399,6 +400,11 @@ impl<M> World<M> {
         let injected = fault.apply(self);
         self.kernel().state.borrow_mut().show(|_| Sight::Injected(fault, injected));
         injected
+    }
+
+    /// Confines `bit-rot`, `latent-sector` and `lost-file` on a node to these paths of its disk, until a call with `None`.
+    pub fn confine_damage(&self, node: NodeId, paths: Option<Vec<Rc<str>>>) {
+        self.kernel().state.borrow_mut().disks[node.slot()].damage_targets = paths;
     }
 
     /// Ends a fault. Returns the restarted node, if any, whose software the caller must start. Ending a fault twice

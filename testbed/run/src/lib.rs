@@ -15,6 +15,7 @@
 //! | [`programs`] | users' async functions as nodes and clients |
 //! | `harness` | the event loop: [`Harness`] and [`SystemUnderTest`] |
 //! | `protocol` | the clients of commands: Redis, HTTP, lines, PostgreSQL and Maelstrom |
+//! | `suite` | the commands of a user's own test |
 //! | `services` | real processes, their output and their writes |
 //! | `client` | the driver, which paces, times out and records |
 //! | [`watch`] | monitors, audit and coverage of replicas |
@@ -43,6 +44,8 @@ mod protocol;
 pub mod report;
 mod services;
 pub mod spec;
+#[cfg(supervises)]
+mod suite;
 mod text;
 pub mod watch;
 pub mod workload;

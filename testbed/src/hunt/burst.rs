@@ -200,6 +200,13 @@ impl FaultBurstPlanner<'_> {
             ref other => other.clone(),
         };
         let mut action = open(usual(kind, &lasts, moment.is_some(), habit), self.spec.world.nodes);
+        let mut name = swarm_name(kind);
+        if let Some(operator) = (kind == Kind::Operator).then(|| self.swarm.operators.choose(habit)).flatten()
+        {
+            action = operator.action();
+            name.clone_from(&operator.name);
+        }
+        let fault = |trigger, action| PlannedFault { name: name.clone(), ..fault(trigger, action) };
         if habit.random_bool(self.swarm.extreme.max().0) {
             make_extreme(&mut action);
         }
@@ -226,7 +233,8 @@ impl FaultBurstPlanner<'_> {
         let mut faults = Vec::new();
         while at < self.spec.quiet_from {
             let mut action = action.drawn(rng);
-            if rng.random_bool(if faults.is_empty() { 0.5 } else { focus }) {
+            // The scenario has chosen the target of an operator's command.
+            if rng.random_bool(if faults.is_empty() { 0.5 } else { focus }) && kind != Kind::Operator {
                 aim_at(&mut action.aim, node);
             }
             faults.push(fault(Trigger::At(at), action));
@@ -237,7 +245,11 @@ impl FaultBurstPlanner<'_> {
 
     /// A kind of the swarm, and the event that it waits for.
     fn kind(&self, habit: &mut ChaCha8Rng) -> Option<(Kind, Option<Event>)> {
-        let disruption = *DISRUPTIONS.choose(habit)?;
+        let mut disruption = *DISRUPTIONS.choose(habit)?;
+        // Commands hear no request, so the operator's commands take that place.
+        if disruption.0.is_request() && self.allows(Kind::Operator) {
+            disruption = (Kind::Operator, None);
+        }
         let is_taken = habit.random_bool(DISRUPTIVE) && self.allows(disruption.0);
         let moment = MOMENTS.choose(habit).copied().filter(|_| habit.random_bool(WAITING));
         let any = (*self.swarm.kinds.choose(habit)?, moment);

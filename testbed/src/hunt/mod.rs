@@ -39,7 +39,7 @@ use self::corpus::{ParentRun, StateCorpus};
 use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_spec_within;
-use crate::report::Verdict;
+use crate::report::{Properties, Verdict};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::usual::{self, Shift, UsualTally};
 
@@ -73,6 +73,7 @@ pub struct Hunt<'a> {
     /// The length of each trial of the current round.
     lengths: Vec<TrialLength>,
     usual: UsualTally,
+    properties: Properties,
     /// The number of trials that passed.
     passed: u64,
     /// The number of trials with each known finding, by its name.
@@ -97,6 +98,7 @@ pub struct Trial {
     origin: Option<u64>,
     /// Which usual claims hold, if it is a whole run that passed.
     usual: Vec<bool>,
+    properties: Properties,
     /// The rare states that it reached.
     rare: Vec<u64>,
     /// The states that it reached first or more cheaply, and how.
@@ -119,6 +121,7 @@ impl<'a> Hunt<'a> {
             budget,
             lengths,
             usual,
+            properties: Properties::default(),
             passed: 0,
             known_findings: BTreeMap::new(),
             digest: Digest(0),
@@ -154,6 +157,7 @@ impl<'a> Hunt<'a> {
             length,
             origin,
             usual,
+            properties: Properties::default(),
             rare,
             gains: None,
         };
@@ -180,7 +184,10 @@ impl<'a> Hunt<'a> {
         let coverage = Coverage::new(interest);
         let mut context = RunContext::default();
         context.coverage = coverage.clone();
-        let RunResult { mut report, measurements, .. } = run_spec_within(spec, context, exceeded)?;
+        let run = run_spec_within(spec, context, exceeded)?;
+        let fired = run.fired_in_spec_time();
+        let RunResult { mut report, measurements, guests, .. } = run;
+        trial.properties = guests.unwrap_or_default().properties;
         let mut visits = coverage.take();
         if report.verdict == Verdict::Ok {
             if trial.length == TrialLength::Whole {
@@ -190,10 +197,7 @@ impl<'a> Hunt<'a> {
                 visits.iter().map(|visit| visit.state).filter(|state| self.corpus.is_rare(*state)).collect();
             visits.retain(|visit| self.corpus.gains(visit));
             trial.gains = (!visits.is_empty()).then(|| {
-                (
-                    ParentRun { seed: spec.seed, strikes: strikes(&report.fired, spec.branches()), tactics },
-                    visits,
-                )
+                (ParentRun { seed: spec.seed, strikes: strikes(&fired, spec.branches()), tactics }, visits)
             });
         } else if matches!(report.verdict, Verdict::Violation(_)) {
             // This run collected coverage, so it may have stopped early. A replay never collects coverage. Run again
@@ -214,6 +218,7 @@ impl<'a> Hunt<'a> {
             self.events += trial.events;
             self.digest.0 = self.digest.0.wrapping_add(trial.digest.0);
             self.usual.add(&trial.usual);
+            self.properties.add(&trial.properties);
             self.passed += u64::from(trial.verdict == Verdict::Ok);
             if let Some(name) = trial.known_finding {
                 *self.known_findings.entry(name).or_default() += 1;
@@ -246,6 +251,11 @@ impl<'a> Hunt<'a> {
     /// Whether some trials have a known finding, and none passed.
     pub fn has_only_known_findings(&self) -> bool {
         self.passed == 0 && !self.known_findings.is_empty()
+    }
+
+    /// The results of the assertions and the test's commands, over all trials.
+    pub fn properties(&self) -> &Properties {
+        &self.properties
     }
 
     /// The scenario.

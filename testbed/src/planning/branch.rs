@@ -5,9 +5,8 @@ use serde::{Deserialize, Serialize};
 use sim::rng::Keys;
 
 use super::RandomStreams;
-use super::schedule::{FaultPlanner, Visibility};
+use super::schedule::FaultPlanner;
 use crate::plan::{Branch, Kind, PlannedFault, Trigger, origin};
-use crate::registry;
 use crate::report::Fired;
 use crate::scenario::Scenario;
 use crate::scenario::fault::{FaultTiming, SwarmSpec};
@@ -84,7 +83,8 @@ pub(crate) fn graft(
 
 impl Scenario {
     /// A spec that repeats a run up to a branch, and then draws the world and the faults from the branch's seed.
-    /// `fired` comes from the report of that run. Faults in force end when they would have.
+    /// `fired` comes from that run, [in the time of its spec](run::RunResult::fired_in_spec_time).
+    /// Faults in force end when they would have.
     pub fn branch_spec(&self, spec: &RunSpec, fired: &[Fired], branch: Branch) -> RunSpec {
         self.branch_after(spec, &strikes(fired, spec.branches()), branch)
     }
@@ -109,15 +109,7 @@ impl Scenario {
         swarm: Option<&SwarmSpec>,
     ) -> Vec<ScheduleEntry> {
         let nodes = spec.world.nodes;
-        let (choices, versions) = (RandomStreams(Keys::new(branch.seed)), registry::versions(&spec.system));
-        let planner = FaultPlanner {
-            choices,
-            nodes,
-            zones: &spec.zones,
-            quiet_from: spec.quiet_from,
-            versions,
-            visibility: Visibility::of(&spec.system),
-        };
+        let planner = FaultPlanner::new(spec, RandomStreams(Keys::new(branch.seed)));
         let mut rules = self.faults.clone();
         // Shrinking may have removed nodes from the cluster. Drop the fault rules that target a removed node.
         rules.retain(|rule| {

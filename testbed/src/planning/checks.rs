@@ -14,24 +14,24 @@ use crate::scenario::Scenario;
 use crate::spec::{ReadBackSpec, RecoverySpec, SystemSpec};
 use crate::usual::UsualClaim;
 
-/// Gives a property that must hold eventually its time without faults. Demands no answers of a system without clients.
-pub(super) fn adapted_liveness(
-    given: Option<Liveness>,
-    system: &SystemSpec,
-    setup: Option<&SetupSummary>,
-    until: Time,
-) -> Option<Liveness> {
-    let waits = setup.is_some_and(|it| it.waits_for_healing)
-        || system.commands.as_ref().is_some_and(|it| it.output.converges);
-    let second_half = Liveness { after_heal: until.since(Time::ZERO) / 2, operations: 0, core: Core::All };
-    let liveness = given.or(waits.then_some(second_half))?;
-    Some(Liveness {
-        operations: if setup.is_none_or(|it| it.has_clients) { liveness.operations } else { 0 },
-        ..liveness
-    })
-}
-
 impl Scenario {
+    /// Gives a property that must hold eventually its time without faults. Demands no answers of a system without clients.
+    pub(super) fn adapted_liveness(
+        &self,
+        given: Option<Liveness>,
+        system: &SystemSpec,
+        setup: Option<&SetupSummary>,
+        until: Time,
+    ) -> Option<Liveness> {
+        let waits = setup.is_some_and(|it| it.waits_for_healing)
+            || system.commands.as_ref().is_some_and(|it| it.output.converges);
+        let second_half =
+            Liveness { after_heal: until.since(Time::ZERO) / 2, operations: 0, core: Core::All };
+        let liveness = given.or(waits.then_some(second_half))?;
+        let has_clients = self.has_clients() && setup.is_none_or(|it| it.has_clients);
+        Some(Liveness { operations: if has_clients { liveness.operations } else { 0 }, ..liveness })
+    }
+
     pub(super) fn liveness(&self, choices: RandomStreams) -> Option<Liveness> {
         self.file.check.liveness.as_ref().map(|liveness| Liveness {
             after_heal: choices.make("check.liveness.after-heal", &liveness.value.after_heal.value),

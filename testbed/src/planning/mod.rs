@@ -24,7 +24,7 @@ use sim::config::{
 };
 use sim::rng::{Keys, Purpose};
 
-use schedule::{FaultPlanner, Visibility};
+use schedule::FaultPlanner;
 
 use crate::plan::{Checks, Kind, Limits, Target, TransactionPlan};
 use crate::plan::{Draw, Drawable};
@@ -33,7 +33,7 @@ use crate::scenario::latency::Latency;
 use crate::scenario::scalar::{Proportion, RandomizableField};
 use crate::scenario::sections::Cluster;
 use crate::scenario::sql::{self, Isolation};
-use crate::scenario::{Scenario, ScenarioError};
+use crate::scenario::{Scenario, ScenarioError, calls};
 use crate::spec::{RunSpec, SystemSpec};
 
 const PURPOSE: Purpose = Purpose::new("plan");
@@ -94,7 +94,7 @@ impl Scenario {
         self.vary(&mut system, voters, choices);
         let until = Time::ZERO + choices.make("budget.time", &file.budget.time.value);
         let setup = registry::summary(&system);
-        let liveness = checks::adapted_liveness(self.liveness(choices), &system, setup.as_ref(), until);
+        let liveness = self.adapted_liveness(self.liveness(choices), &system, setup.as_ref(), until);
         let tail = liveness.map_or(Duration::ZERO, |liveness| liveness.after_heal);
         let quiet_from = Time::ZERO + until.since(Time::ZERO + tail);
         let (net, clients) = (self.net(choices), choices.make("cluster.clients", &cluster.clients.value));
@@ -150,6 +150,8 @@ impl Scenario {
         if runs_commands {
             self.refuse_requests()?;
             spec.spares_set_up = true;
+            spec.takes_assertions = true;
+            spec.extends_path = true;
             spec.settings.poll_slack =
                 Some(choices.make("cpu.poll-slack", &file.cpu.poll_slack)).filter(|it| !it.is_zero());
             spec.settings.ext4 = self.persistence(choices) == Some(EXT4_ORDERED);
@@ -184,6 +186,7 @@ impl Scenario {
         for fault in self.faults.iter().filter(|fault| !fault.clients.is_empty()) {
             spec.client_targets.insert(fault.name.clone(), fault.clients.clone());
         }
+        spec.fault_details.clone_from(&self.fault_details);
         spec.expectations = self.expectations(choices, until);
         spec.quiet_from = quiet_from;
         spec.events = choices.make("budget.events", &file.budget.events.value);
@@ -193,9 +196,7 @@ impl Scenario {
             let message = "there is no version to which a node could be upgraded";
             return Err(self.error_at(&fault.span, message));
         }
-        let visibility = Visibility::of(&spec.system);
-        let faults = FaultPlanner { choices, nodes, zones: &spec.zones, quiet_from, versions, visibility };
-        spec.schedule = faults.plan(&self.faults, self.swarm.as_ref());
+        spec.schedule = FaultPlanner::new(&spec, choices).plan(&self.faults, self.swarm.as_ref());
         // A hunt may add `bit-rot` to any seed of a swarm.
         spec.spares_recovery = self.swarm.is_some() || self.lists_fault(Kind::BitRot);
         // Listing files costs flushes, so a swarm does it only in the seeds that may lose one.
@@ -210,7 +211,7 @@ impl Scenario {
             return Ok(());
         };
         let kind = fault.action.kind;
-        let message = format!("a command cannot receive `{kind}`; send it from `cluster.beside` instead");
+        let message = format!("a command cannot receive `{kind}`; write it as a table [operator.NAME]");
         Err(self.error_at(&fault.span, &message))
     }
 
@@ -280,7 +281,7 @@ impl Scenario {
     }
 
     fn transactions(&self, choices: RandomStreams) -> Option<TransactionPlan> {
-        let given = &self.file.transactions.as_ref()?.value;
+        let given = &self.file.transactions.as_ref().filter(|_| !calls::has_own_model(&self.file))?.value;
         let workloads = self.workloads(choices);
         Some(TransactionPlan {
             shards: choices.make("transactions.shards", &given.shards.value),

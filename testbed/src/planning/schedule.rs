@@ -17,8 +17,10 @@ use crate::plan::{
     Action, AwaitedCall, Cast, Draw, Drawable, Event, Kind, Length, Measure, PlannedFault, Predicate, Scope,
     Shape, Target, Targets, Trigger, swarm_name,
 };
+use crate::registry;
 use crate::scenario::fault::{FaultSpec, FaultTiming, SwarmSpec};
-use crate::spec::{ScheduleEntry, SystemSpec};
+use crate::scenario::fault_details::SwarmOperator;
+use crate::spec::{Exposure, RunSpec, ScheduleEntry, SystemSpec};
 
 /// The share of a swarm's kinds of faults that wait for a state instead of a time.
 const STATE_AWARE: f64 = 0.2;
@@ -40,7 +42,7 @@ const AFTER_STEPS: [Kind; 5] = [Kind::Crash, Kind::Kill, Kind::Wipe, Kind::Pause
 
 /// How much the nodes show of their state. A swarm wastes no fault on a role or a moment that never shows.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Visibility {
+enum Visibility {
     Full,
     /// Commands whose output names the leader.
     Leader,
@@ -49,7 +51,7 @@ pub(super) enum Visibility {
 }
 
 impl Visibility {
-    pub(super) fn of(system: &SystemSpec) -> Self {
+    fn of(system: &SystemSpec) -> Self {
         match &system.commands {
             None => Self::Full,
             Some(commands) if commands.output.leader.is_some() => Self::Leader,
@@ -60,16 +62,29 @@ impl Visibility {
 
 /// The inputs for planning faults.
 pub(super) struct FaultPlanner<'a> {
-    pub(super) choices: RandomStreams,
-    pub(super) nodes: u16,
-    pub(super) zones: &'a [Vec<NodeId>],
-    pub(super) quiet_from: Time,
+    choices: RandomStreams,
+    nodes: u16,
+    zones: &'a [Vec<NodeId>],
+    exposure: Exposure,
+    quiet_from: Time,
     /// How many versions of their program nodes can run.
-    pub(super) versions: usize,
-    pub(super) visibility: Visibility,
+    versions: usize,
+    visibility: Visibility,
 }
 
-impl FaultPlanner<'_> {
+impl<'a> FaultPlanner<'a> {
+    pub(super) fn new(spec: &'a RunSpec, choices: RandomStreams) -> Self {
+        Self {
+            choices,
+            nodes: spec.world.nodes,
+            zones: &spec.zones,
+            exposure: Exposure::of(spec),
+            quiet_from: spec.quiet_from,
+            versions: registry::versions(&spec.system),
+            visibility: Visibility::of(&spec.system),
+        }
+    }
+
     pub(super) fn plan(&self, specs: &[FaultSpec], swarm: Option<&SwarmSpec>) -> Vec<ScheduleEntry> {
         let entries = |spec: &FaultSpec| {
             let FaultSpec { before, awaits_step, .. } = *spec;
@@ -146,7 +161,7 @@ impl FaultPlanner<'_> {
         let settings = spec.settings.iter();
         let action = Action {
             kind: spec.kind,
-            aim: spec.aim.resolved(cast, &mut stream(whom)),
+            aim: spec.aim.resolved_among(&self.exposure.candidates(of, spec.kind), cast, &mut stream(whom)),
             measures: measures.map(|(m, draw)| (*m, fixed(draw, &mut stream(m.name())))).collect(),
             settings: settings.map(|(s, draw)| (*s, fixed(draw, &mut stream(s.name())))).collect(),
             lasts: spec.lasts.as_ref().map(cut),
@@ -162,7 +177,8 @@ impl FaultPlanner<'_> {
         let after_steps = self.choices.make("swarm.after-steps", &spec.after_steps).0;
         let (mut faults, mut waiting) = (Vec::new(), Vec::new());
         let strikes = |kind: &&Kind| match kind {
-            Kind::Chance => false,
+            Kind::Chance | Kind::Operator => false,
+            _ if self.exposure.candidates(&swarm_name(**kind), **kind).is_empty() => false,
             Kind::Upgrade => self.versions > 1,
             // Nobody passes an operator's request to a command.
             _ => self.visibility == Visibility::Full || !kind.is_request(),
@@ -216,12 +232,30 @@ impl FaultPlanner<'_> {
             }
         }
         let mut faults = thinned(faults, Vec::new(), at_once);
+        for operator in spec.operators.iter().filter(|_| spec.kinds.contains(&Kind::Operator)) {
+            faults.extend(self.operations(operator, spec, on));
+        }
         // A user's program marks fault injection points by calling `chance`. Plan a single fault that covers all such
         // points. The simulator decides during the run which points to enable.
         if on > 0.0 && spec.kinds.contains(&Kind::Chance) {
             faults.push(PlannedFault::all_points(self.quiet_from));
         }
         faults.into_iter().map(ScheduleEntry::from).chain(waiting).collect()
+    }
+
+    /// Each command of the operator is a kind of its own, which a share `on` of the seeds have.
+    fn operations(&self, operator: &SwarmOperator, spec: &SwarmSpec, on: f64) -> Vec<PlannedFault> {
+        let name = &operator.name;
+        if !self.choices.stream(&format!("{name}.on"), 0).random_bool(on) {
+            return Vec::new();
+        }
+        let action = operator.action();
+        let mut at = Time::ZERO;
+        let occurrence = |number| {
+            at = at + spec.every.draw(&mut self.choices.stream(&format!("{name}.every"), number));
+            self.timed(name, &action, format!("{name}#{number}"), at, number)
+        };
+        (1..).map_while(occurrence).collect()
     }
 
     fn state_aware(&self, kind: Kind, name: &str, spec: &SwarmSpec) -> Option<PlannedFault> {

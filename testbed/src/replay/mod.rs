@@ -223,7 +223,8 @@ fn key_out_of_range(spec: &RunSpec) -> Option<&'static str> {
     let placement = (!spec.placement.is_none_or(fits)).then_some("placement");
     let sql = (!spec.agrees_on_sql()).then_some(if spec.sql.is_some() { "sql" } else { "workloads" });
     let maelstrom = (!spec.agrees_on_maelstrom()).then_some("workloads");
-    spec.engine.invalid_field().or(placement).or(sql).or(maelstrom).or(machine).or(branch)
+    let services = (!spec.agrees_on_services()).then_some("commands");
+    spec.engine.invalid_field().or(services).or(placement).or(sql).or(maelstrom).or(machine).or(branch)
 }
 
 /// An error that points at the first occurrence of a JSON key.

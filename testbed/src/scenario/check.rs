@@ -10,10 +10,11 @@ use sim::config::Machine;
 use super::decode::WithSpan;
 use super::diagnostic::ProblemList;
 use super::fault::{self, FaultSpec, SwarmSpec};
+use super::fault_details::SwarmOperator;
 use super::latency::Latency;
 use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
 use super::sections::{Cluster, Disk, Engine, File, Workload};
-use super::{maelstrom, sql};
+use super::{calls, maelstrom, sql};
 use crate::Recorded;
 use crate::limits::{self, RunSize};
 use crate::plan::Draw;
@@ -44,12 +45,17 @@ pub(super) struct ScenarioBounds {
     pub(super) programs: bool,
     /// Whether those are unmodified commands.
     pub(super) commands: bool,
+    /// Whether the scenario has named services.
+    pub(super) services: bool,
+    /// Whether the fault limit lets no node lose durable data.
+    pub(super) keeps_all_data: bool,
 }
 
 /// Reports invalid combinations, and returns the faults ready for planning.
 pub(super) fn check(
     file: &File,
     commands: Option<&CommandSpec>,
+    operators: Vec<SwarmOperator>,
     problems: &mut ProblemList,
 ) -> (Vec<FaultSpec>, Option<SwarmSpec>) {
     if file.name.value.trim().is_empty() {
@@ -58,7 +64,8 @@ pub(super) fn check(
     check_staleness(file, problems);
     check_service(file, problems);
     at_least(&file.cluster.nodes, 1, "a cluster has at least one node", problems);
-    at_least(&file.cluster.clients, 1, "a run needs at least one client", problems);
+    let needs_clients = commands.is_none() || file.cluster.client.is_some();
+    at_least(&file.cluster.clients, needs_clients.into(), "a run needs at least one client", problems);
     check_suspicion(&file.cluster, problems);
     check_engine(&file.engine, problems);
     check_page_cache(&file.disk, problems);
@@ -94,7 +101,11 @@ pub(super) fn check(
         problems.add_with_help::<()>(kernel.span.clone(), "commands need the kernel `linux`", "leave it out");
     }
     check_load(file, problems);
-    check_transactions(file, problems);
+    if calls::has_own_model(file) {
+        calls::check(file, problems);
+    } else {
+        check_transactions(file, problems);
+    }
     sql::check(file, problems);
     maelstrom::check(file, problems);
     check_placement(file, problems);
@@ -107,7 +118,7 @@ pub(super) fn check(
             let message = format!("there is no client for this workload, `clients` is {fewest_clients}");
             problems.add::<()>(workload.span.clone(), message);
         }
-        _ if file.workloads.is_empty() => {
+        _ if file.workloads.is_empty() && needs_clients => {
             problems.add::<()>(0..0, "a scenario needs a workload");
         }
         _ => {}
@@ -135,15 +146,23 @@ pub(super) fn check(
     let bounds = ScenarioBounds {
         nodes,
         clients: file.cluster.clients.value.min(),
-        locks: file.workloads.iter().any(|workload| workload.value.kind.value.text == lock::KIND),
+        locks: file
+            .workloads
+            .iter()
+            .any(|workload| [lock::KIND, "lease"].contains(&workload.value.kind.value.text)),
         machine: file.machine.is_some(),
         quiet: end.max() - tail,
         end: end.max(),
         zones,
         programs,
         commands: commands.is_some(),
+        services: !file.services.0.is_empty(),
+        keeps_all_data: file.limits.text != "any"
+            && file.first_command().is_some()
+            && file.cluster.command.is_none()
+            && file.services.0.iter().all(|(_, service)| !service.is_replicated),
     };
-    let swarm = file.swarm.as_ref().and_then(|swarm| fault::check_swarm(swarm, bounds, problems));
+    let swarm = file.swarm.as_ref().and_then(|swarm| fault::check_swarm(swarm, operators, bounds, problems));
     (fault::check(&file.faults, bounds, problems), swarm)
 }
 
@@ -464,8 +483,9 @@ fn check_transactions(file: &File, problems: &mut ProblemList) {
     }
     if of_program == Some(false) {
         let message = format!("the clients of {protocol} run no transactions");
-        let help = match file.cluster.command {
-            Some(_) => "give a client that speaks \"postgres\", or leave the table out",
+        let help = match file.first_command() {
+            Some(_) if calls::has_lines(file) => "choose a workload of transactions, or leave the table out",
+            Some(_) => "give a client that speaks \"postgres\" or has a `command`, or leave the table out",
             None => "call `bed.transactions(…)`, or leave the table out",
         };
         problems.add_with_help::<()>(span.clone(), message, help);

@@ -1,21 +1,24 @@
 //! The keys of a cluster that runs commands: their tables, their checks, and the spec that they give.
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
-use run::commands::{self, NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, TemplateError};
-use run::spec::{ClientProtocol, ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
+use contract::NodeId;
+use run::commands::{self, NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, Vocabulary};
+use run::spec::{
+    ClientProtocol, ClientSpec, CommandSpec, HttpRequest, NodeCommands, OperatorSpec, OutputPatterns,
+};
 
 use super::decode::{OneOrMany, TextTable, WithSpan, section};
-use super::diagnostic::{ProblemList, SourceTexts, Span, nearest};
+use super::diagnostic::{ProblemList, SourceTexts, Span, nearest, suggest};
 use super::names::{ClientProtocols, Encodings, ValidatedName};
-use super::sections::Cluster;
+use super::sections::{Cluster, File};
 use super::sql;
+use super::templates::TemplateReader;
 
 type Text = WithSpan<String>;
 
 section! {
-    /// The commands of one node. Each key replaces that of `cluster`, but variables and files are added.
+    /// The commands of one node. Each key replaces that of its cluster or service, but variables and files are added.
     NodeOverrides {
         /// The node's command. A list gives its versions.
         "command" command: Option<WithSpan<OneOrMany>>,
@@ -23,6 +26,8 @@ section! {
         "setup" setup: Option<OneOrMany>,
         /// Further processes of the node.
         "beside" beside: Option<OneOrMany>,
+        /// Words that follow the command at the node's first start.
+        "first-flags" first_flags: Option<Text>,
         /// Environment variables.
         "environment" environment: TextTable<Text> = "{}",
         /// Files to write, by their paths.
@@ -35,6 +40,8 @@ section! {
         "speaks" speaks: ValidatedName<ClientProtocols> = "lines",
         /// The nodes' port. `redis`, `http` and `postgres` need it for a command.
         "port" port: Option<WithSpan<u16>>,
+        /// The service that clients talk to. Required if there are several.
+        "service" service: Option<Text>,
         /// The user for `postgres`, by default `postgres`. The server must ask for no password.
         "user" user: Option<Text>,
         /// The database for `postgres`, by default `postgres`.
@@ -84,18 +91,39 @@ section! {
     }
 }
 
-/// Checks the keys, and converts them. `None` if the cluster runs no commands.
-pub(super) fn spec(
-    cluster: &Cluster,
-    sources: &SourceTexts,
-    problems: &mut ProblemList,
-) -> Option<CommandSpec> {
-    let Some(command) = &cluster.command else {
-        refuse_stray_keys(cluster, problems);
+impl NodeOverrides {
+    /// Adds only variables and files.
+    pub(super) fn of_tables(environment: &TextTable<Text>, files: &TextTable<Text>) -> Self {
+        let environment = environment.clone();
+        Self {
+            command: None,
+            setup: None,
+            beside: None,
+            first_flags: None,
+            environment,
+            files: files.clone(),
+        }
+    }
+}
+
+impl File {
+    /// The place of the first key that makes the nodes run commands.
+    pub(super) fn first_command(&self) -> Option<&Span> {
+        let of_service = self.services.0.first().map(|(_, service)| &service.command.span);
+        let of_cluster = self.cluster.command.as_ref().map(|command| &command.span);
+        of_cluster.or(of_service).or(self.test.as_ref().map(|test| &test.span))
+    }
+}
+
+/// Checks the keys, and converts them. `None` if the nodes run no commands.
+pub(super) fn spec(file: &File, sources: &SourceTexts, problems: &mut ProblemList) -> Option<CommandSpec> {
+    let cluster = &file.cluster;
+    let Some(first_command) = file.first_command() else {
+        refuse_stray_keys(file, problems);
         return None;
     };
     if let Some(why) = commands::UNAVAILABLE {
-        problems.add::<()>(command.span.clone(), why);
+        problems.add::<()>(first_command.clone(), why);
     }
     let options =
         Vec::from_iter(cluster.options.0.value.as_table().into_iter().flat_map(|table| table.keys()));
@@ -104,34 +132,26 @@ pub(super) fn spec(
         let message = format!("the option `{name}` has the name of a placeholder");
         problems.add_with_help::<()>(cluster.options.0.span.clone(), message, "rename it");
     }
-    let mut reader =
-        TemplateReader { known: commands::placeholders(options.clone()), used: Some(Vec::new()), problems };
-    let Cluster { setup, beside, environment, files, .. } = cluster.clone();
-    let usual = NodeOverrides { command: Some(command.clone()), setup, beside, environment, files };
+    let mut known = Vocabulary::default();
+    known.values = commands::placeholders(options.clone());
+    known.services = file.services.0.iter().map(|(name, _)| name.value.as_str()).collect();
+    let mut reader = TemplateReader { known, used: Some(Vec::new()), problems };
     let mut spec = CommandSpec::default();
-    spec.usual = reader.node(NodeCommands::default(), &usual);
-    for (name, overrides) in &cluster.node.0 {
-        let number = name.value.strip_prefix('n').and_then(|number| number.parse().ok());
-        match number.filter(|number| (1..=cluster.nodes.value.max()).contains(number)) {
-            Some(number) => _ = spec.of_nodes.insert(number, reader.node(spec.usual.clone(), overrides)),
-            None => reader.refuse(
-                &name.span,
-                format!("there is no node `{}`", name.value),
-                "nodes are called n1, n2 and so on",
-            ),
-        }
+    spec.folder = folder_of(sources.file());
+    spec.install = cluster.install.as_ref().map(|install| install.value.clone());
+    // The scenario of a replay or a built-in one has no file, and so no folder to look into.
+    let here = Path::new(sources.file()).is_file().then(|| spec.folder.clone());
+    reader.machines(file, &mut spec, here.as_deref());
+    for (name, given) in &file.operators.0 {
+        let mut operator = OperatorSpec::default();
+        operator.command = reader.command(&given.command);
+        operator.timeout = given.timeout;
+        spec.operators.insert(name.value.clone(), operator);
     }
-    match &cluster.client {
-        Some(client) => spec.client = reader.client(client),
-        None => reader.refuse(
-            &command.span,
-            "a command needs a `client`",
-            "for example client = { speaks = \"redis\", port = 6379 }",
-        ),
-    }
+    spec.client = cluster.client.as_ref().map(|client| reader.client(client)).unwrap_or_default();
     spec.output = cluster.output.as_ref().map(|output| reader.output(&output.value)).unwrap_or_default();
     // A command from `--set` need not use the options of the command that it replaces.
-    if let Some(used) = reader.used.take().filter(|_| !sources.is_override(&command.span))
+    if let Some(used) = reader.used.take().filter(|_| !sources.is_override(first_command))
         && let Some(name) = options.iter().find(|name| !used.contains(name))
     {
         let help = match nearest(name, used.iter().map(String::as_str)) {
@@ -140,20 +160,24 @@ pub(super) fn spec(
         };
         reader.refuse(&cluster.options.0.span, format!("nothing uses the option `{name}`"), help);
     }
-    spec.install = cluster.install.as_ref().map(|install| install.value.clone());
-    // A replay must find the folder from any other, and as JSON holds only text, the path is made lossless first.
-    let path = std::path::absolute(Path::new(sources.file())).unwrap_or_default();
-    let folder = path.parent().unwrap_or(&path);
-    // The folder of a built-in scenario does not exist.
-    let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
-    spec.folder = folder.to_string_lossy().into_owned().into();
     Some(spec)
 }
 
-fn refuse_stray_keys(cluster: &Cluster, problems: &mut ProblemList) {
+/// A replay must find the folder from any other, and as JSON holds only text, the path is made lossless first.
+fn folder_of(file: &str) -> PathBuf {
+    let path = std::path::absolute(Path::new(file)).unwrap_or_default();
+    let folder = path.parent().unwrap_or(&path);
+    // The folder of a built-in scenario does not exist.
+    let folder = folder.canonicalize().unwrap_or_else(|_| folder.to_owned());
+    folder.to_string_lossy().into_owned().into()
+}
+
+fn refuse_stray_keys(file: &File, problems: &mut ProblemList) {
+    let cluster = &file.cluster;
     let lists = [&cluster.setup, &cluster.beside].into_iter().flatten().flat_map(|list| list.0.first());
     let names = [&cluster.environment.0, &cluster.files.0].into_iter().flatten().map(|(name, _)| name);
     let texts = lists.chain(names).chain(cluster.node.0.iter().map(|(name, _)| name)).chain(&cluster.install);
+    let texts = texts.chain(file.operators.0.iter().map(|(name, _)| name));
     let tables = [
         cluster.client.as_ref().filter(|_| sql::client(cluster).is_none()).map(|it| &it.span),
         cluster.output.as_ref().map(|it| &it.span),
@@ -167,99 +191,67 @@ fn refuse_stray_keys(cluster: &Cluster, problems: &mut ProblemList) {
     }
 }
 
-/// Takes the texts of templates and patterns, and reports those that are invalid.
-struct TemplateReader<'a> {
-    known: Vec<&'a str>,
-    /// The placeholders so far. `None` after an invalid template, whose placeholders are unknown.
-    used: Option<Vec<String>>,
-    problems: &'a mut ProblemList,
-}
-
 impl TemplateReader<'_> {
-    fn refuse(&mut self, span: &Span, message: impl Into<String>, help: impl Into<String>) {
-        self.problems.add_with_help::<()>(span.clone(), message, help);
+    /// Reads the commands of the cluster or the services, and of the test.
+    fn machines(&mut self, file: &File, spec: &mut CommandSpec, here: Option<&Path>) {
+        let cluster = &file.cluster;
+        let shared = self
+            .node(NodeCommands::default(), &NodeOverrides::of_tables(&cluster.environment, &cluster.files));
+        for (name, service) in &file.services.0 {
+            spec.services.push(self.service(&name.value, service, &shared));
+        }
+        let mut nodes = spec.fixed_nodes().unwrap_or(0);
+        if cluster.command.is_some() {
+            self.cluster(cluster, spec, shared.clone());
+            nodes = cluster.nodes.value.max();
+        }
+        spec.test =
+            file.test.as_ref().map(|test| self.test(test, NodeId(nodes.saturating_add(1)), &shared, here));
     }
 
-    fn checked(
-        &mut self,
-        text: &Text,
-        parse: fn(&str, &[&str]) -> Result<Template, TemplateError>,
-    ) -> String {
-        let parsed = parse(&text.value, &self.known);
-        self.used =
-            self.used.take().zip(parsed.as_ref().ok()).map(|(used, it)| [used, it.placeholders()].concat());
-        match parsed {
-            Err(ref error @ TemplateError::UnknownPlaceholder(ref name)) => {
-                let known = [&NODE_PLACEHOLDERS[..], &self.known].concat();
-                let guess = match nearest(name, known.iter().copied()) {
-                    Some(meant) => format!("did you mean `{{{meant}}}`?"),
-                    None => format!("known are {}.", known.join(", ")),
-                };
-                self.refuse(
-                    &text.span,
-                    error.to_string(),
-                    format!("{guess} `{{{{{name}}}}}` keeps the braces"),
-                );
-            }
-            Err(error) => _ = self.problems.add::<()>(text.span.clone(), error.to_string()),
-            Ok(_) => {}
-        }
-        text.value.clone()
-    }
-
-    fn commands(&mut self, list: &OneOrMany) -> Vec<String> {
-        if let Some(flag) = list.0.iter().find(|text| text.value.starts_with('-')) {
-            self.refuse(
-                &flag.span,
-                "each item of this list is a whole command",
-                "write a command and its arguments as one string",
-            );
-        }
-        list.0.iter().map(|text| self.checked(text, Template::parse_command)).collect()
-    }
-
-    fn table(&mut self, table: &TextTable<Text>) -> BTreeMap<String, String> {
-        table
-            .0
-            .iter()
-            .map(|(name, text)| (self.checked(name, Template::parse), self.checked(text, Template::parse)))
-            .collect()
-    }
-
-    fn node(&mut self, mut node: NodeCommands, given: &NodeOverrides) -> NodeCommands {
-        if let Some(command) = given.command.as_ref().filter(|command| command.value.0.is_empty()) {
-            self.refuse(
-                &command.span,
-                "the list of commands is empty",
-                "give the node's command as a string",
-            );
-        }
-        let versions = given.command.as_ref().map(|command| &command.value);
-        for (list, field) in [
-            (versions, &mut node.versions),
-            (given.setup.as_ref(), &mut node.setup),
-            (given.beside.as_ref(), &mut node.beside),
-        ] {
-            list.into_iter().for_each(|list| *field = self.commands(list));
-        }
-        for (path, _) in &given.files.0 {
-            let is_absolute_elsewhere = path.value.starts_with('/')
-                && !["/data/", "/tmp/"].iter().any(|it| path.value.starts_with(it));
-            if is_absolute_elsewhere || path.value.split('/').any(|name| name == "..") {
-                self.refuse(
-                    &path.span,
-                    "a node can write only to {data} and /tmp",
-                    "give a relative path, which lies in {data}",
-                );
+    fn cluster(&mut self, cluster: &Cluster, spec: &mut CommandSpec, shared: NodeCommands) {
+        let Cluster { command, setup, beside, .. } = cluster.clone();
+        let none = TextTable(Vec::new());
+        spec.usual = self.node(
+            shared,
+            &NodeOverrides { command, setup, beside, ..NodeOverrides::of_tables(&none, &none) },
+        );
+        for (name, overrides) in &cluster.node.0 {
+            let number = name.value.strip_prefix('n').and_then(|number| number.parse().ok());
+            match number.filter(|number| (1..=cluster.nodes.value.max()).contains(number)) {
+                Some(number) => _ = spec.of_nodes.insert(number, self.node(spec.usual.clone(), overrides)),
+                None => self.refuse(
+                    &name.span,
+                    format!("there is no node `{}`", name.value),
+                    "nodes are called n1, n2 and so on",
+                ),
             }
         }
-        node.environment.extend(self.table(&given.environment));
-        node.files.extend(self.table(&given.files));
-        node
     }
 
-    fn client(&mut self, WithSpan { value: given, span }: &WithSpan<Client>) -> ClientSpec {
+    fn served(&mut self, WithSpan { value: given, span }: &WithSpan<Client>) -> Option<String> {
+        let services = self.known.services.clone();
+        match &given.service {
+            Some(name) if !services.contains(&name.value.as_str()) => {
+                self.refuse(
+                    &name.span,
+                    format!("there is no service `{}`", name.value),
+                    suggest(&name.value, services),
+                );
+            }
+            None if services.len() > 1 => {
+                let help = format!("name one, as in service = \"{}\"", services[0]);
+                self.refuse(span, "the clients could talk to any service", help);
+            }
+            _ => {}
+        }
+        given.service.as_ref().map(|name| name.value.clone())
+    }
+
+    fn client(&mut self, table: &WithSpan<Client>) -> ClientSpec {
+        let WithSpan { value: given, span } = table;
         let mut client = ClientSpec::default();
+        client.service = self.served(table);
         client.speaks =
             ClientProtocol::named(given.speaks.text).expect("the protocol was validated during decoding");
         let (speaks, is_lines) = (given.speaks.text, client.speaks == ClientProtocol::Lines);
@@ -283,7 +275,7 @@ impl TemplateReader<'_> {
             _ => {}
         }
         client.port = given.port.as_ref().map_or(0, |port| port.value);
-        client.command = given.command.as_ref().map(|command| self.checked(command, Template::parse_command));
+        client.command = given.command.as_ref().map(|command| self.command(command));
         (client.headers, client.is_base64) = (self.table(&given.headers), given.encoding.text == "base64");
         let Client { get, put, append, delete, cas, create, .. } = given;
         let requests = [
@@ -294,7 +286,7 @@ impl TemplateReader<'_> {
             ("cas", cas),
             ("create", create),
         ];
-        self.known.extend(REQUEST_PLACEHOLDERS);
+        self.known.values.extend(REQUEST_PLACEHOLDERS);
         for (name, request) in
             requests.into_iter().filter_map(|(name, request)| Some((name, request.as_ref()?)))
         {
@@ -329,18 +321,11 @@ impl TemplateReader<'_> {
             );
         }
         let mut request = HttpRequest::default();
-        request.request = self.checked(&given.request, Template::parse);
+        request.request = self.checked(&given.request, Template::parse_with);
         request.body =
-            given.body.as_ref().map(|body| self.checked(body, Template::parse)).unwrap_or_default();
+            given.body.as_ref().map(|body| self.checked(body, Template::parse_with)).unwrap_or_default();
         request.result.clone_from(&given.result);
         request
-    }
-
-    fn pattern(&mut self, text: &Text) -> String {
-        if let Err(why) = commands::check_pattern(&text.value) {
-            self.refuse(&text.span, why, "in a TOML string in single quotes, \\( matches a parenthesis");
-        }
-        text.value.clone()
     }
 
     fn output(&mut self, given: &Output) -> OutputPatterns {

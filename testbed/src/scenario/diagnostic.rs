@@ -151,6 +151,8 @@ pub(super) struct ProblemList {
     found: Vec<(Span, String, Option<String>)>,
     /// Whether nodes run programs, which define their own situation names.
     pub(super) programs: bool,
+    /// Whether the scenario has services or a test, whose names are targets too.
+    pub(super) has_named_nodes: bool,
 }
 
 impl ProblemList {

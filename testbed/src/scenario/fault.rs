@@ -6,6 +6,7 @@ use std::time::Duration;
 use super::check::ScenarioBounds;
 use super::decode::WithSpan;
 use super::diagnostic::{ProblemList, Span};
+use super::fault_details::SwarmOperator;
 use super::fault_targets::{client_groups, no_such_node, targets};
 use super::names::{Faults, ValidatedName};
 use super::numbered;
@@ -55,6 +56,8 @@ pub(crate) enum FaultTiming {
 #[derive(Clone, Debug)]
 pub(crate) struct SwarmSpec {
     pub(crate) kinds: Vec<Kind>,
+    /// The commands that the kind `operator` stands for.
+    pub(crate) operators: Vec<SwarmOperator>,
     pub(crate) on: Draw<Proportion>,
     pub(crate) every: Draw<Duration>,
     pub(crate) lasts: Draw<Duration>,
@@ -70,9 +73,7 @@ pub(super) fn check(
     bounds: ScenarioBounds,
     problems: &mut ProblemList,
 ) -> Vec<FaultSpec> {
-    let names = numbered(faults.iter().map(|WithSpan { value: fault, .. }| {
-        (fault.name.as_ref().map(|name| name.value.as_str()), fault.kind.value.text)
-    }));
+    let names = fault_names(faults);
     let mut taken = BTreeSet::new();
     let mut specs = Vec::new();
     for (WithSpan { value: fault, span }, name) in faults.iter().zip(names) {
@@ -112,7 +113,13 @@ pub(super) fn check(
     specs
 }
 
-fn check_name(name: &str, span: &Span, problems: &mut ProblemList) {
+pub(super) fn fault_names(faults: &[WithSpan<Fault>]) -> Vec<String> {
+    numbered(faults.iter().map(|WithSpan { value: fault, .. }| {
+        (fault.name.as_ref().map(|name| name.value.as_str()), fault.kind.value.text)
+    }))
+}
+
+pub(super) fn check_name(name: &str, span: &Span, problems: &mut ProblemList) {
     let allowed = |c: char| c.is_alphanumeric() || c == '-' || c == '_';
     if name.is_empty() || !name.chars().all(allowed) {
         problems.add_with_help::<()>(
@@ -138,7 +145,12 @@ pub fn keys(info: &KindInfo) -> Vec<&'static str> {
     let length = length_key(info.length);
     let measures = info.measures.iter().map(|(measure, ..)| measure.name());
     let settings = info.settings.iter().map(|(setting, _)| setting.name());
-    aim.iter().copied().chain(length).chain(measures).chain(settings).collect()
+    aim.iter().copied().chain(length).chain(measures).chain(settings).chain(detail_key(info.kind)).collect()
+}
+
+/// The key that only a fault of this kind on commands has.
+pub(super) fn detail_key(kind: Kind) -> Option<&'static str> {
+    if kind == Kind::Operator { Some("operator") } else { kind.damages_files().then_some("files") }
 }
 
 /// Reports keys that do not apply to the fault's kind or schedule.
@@ -150,6 +162,8 @@ fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Proble
     let mut given = vec![
         ("groups", place(&fault.groups)),
         ("target", place(&fault.target)),
+        ("operator", place(&fault.operator)),
+        ("files", place(&fault.files)),
         ("for", place(&fault.lasts)),
         ("restart-after", place(&fault.restart_after)),
     ];
@@ -178,7 +192,14 @@ fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Proble
 
 /// Reports a program-only fault in a cluster that runs a protocol.
 fn check_program(name: &WithSpan<ValidatedName<Faults>>, bounds: ScenarioBounds, problems: &mut ProblemList) {
-    if kind(&name.value).is_of_programs() && !bounds.programs {
+    if kind(&name.value).is_of_commands() && !bounds.commands {
+        let message = format!("`{}` is for commands", name.value.text);
+        problems.add_with_help::<()>(
+            name.span.clone(),
+            message,
+            "add a table [service.NAME], or `cluster.command`",
+        );
+    } else if kind(&name.value).is_of_programs() && !bounds.programs {
         let message = format!("`{}` is for programs, and this cluster runs a protocol", name.value.text);
         problems.add_with_help::<()>(name.span.clone(), message, "name a program by `cluster.program`");
     }
@@ -311,7 +332,7 @@ fn check_end(
     problems.add_with_help(lasts.span.clone(), message, "shorten `for`, or lengthen `budget.time`")
 }
 
-fn kind(name: &ValidatedName<Faults>) -> Kind {
+pub(super) fn kind(name: &ValidatedName<Faults>) -> Kind {
     KINDS
         .iter()
         .find(|info| info.name == name.text)
@@ -369,6 +390,7 @@ fn action(
 /// Validates the swarm.
 pub(super) fn check_swarm(
     swarm: &WithSpan<Swarm>,
+    operators: Vec<SwarmOperator>,
     bounds: ScenarioBounds,
     problems: &mut ProblemList,
 ) -> Option<SwarmSpec> {
@@ -394,12 +416,14 @@ pub(super) fn check_swarm(
     let mut kinds: Vec<Kind> = match &swarm.kinds {
         Some(kinds) => kinds.iter().map(|name| kind(&name.value)).collect(),
         None => {
-            let all = KINDS.iter().map(|info| info.kind).filter(|kind| kind.is_in_default_swarm());
-            // A local file system of Linux cuts a read short only at the file's end or at an error (`filemap_read`).
-            let all = all.filter(|kind| !bounds.commands || *kind != Kind::ShortRead);
-            all.filter(|kind| bounds.programs || !kind.is_of_programs()).collect()
+            KINDS.iter().map(|info| info.kind).filter(|kind| is_usual(*kind, &operators, bounds)).collect()
         }
     };
+    let mut listed = swarm.kinds.iter().flatten().chain(&swarm.more_kinds);
+    if let Some(name) = listed.find(|name| kind(&name.value) == Kind::Operator && operators.is_empty()) {
+        let help = "add a table [operator.NAME]";
+        problems.add_with_help::<()>(name.span.clone(), "there is no operator's command to draw", help);
+    }
     for more in swarm.more_kinds.iter().map(|name| kind(&name.value)) {
         if !kinds.contains(&more) {
             kinds.push(more);
@@ -407,6 +431,7 @@ pub(super) fn check_swarm(
     }
     Some(SwarmSpec {
         kinds,
+        operators,
         on: swarm.on.value.0.clone(),
         every: swarm.every.value.0.clone(),
         lasts: swarm.lasts.value.0.clone(),
@@ -415,4 +440,17 @@ pub(super) fn check_swarm(
         before_calls: swarm.before_calls.value.0.clone(),
         after_steps: swarm.after_steps.value.0.clone(),
     })
+}
+
+/// Whether a swarm draws a kind if it lists none.
+fn is_usual(kind: Kind, operators: &[SwarmOperator], bounds: ScenarioBounds) -> bool {
+    match kind {
+        Kind::Operator => !operators.is_empty(),
+        Kind::Stop | Kind::RollingRestart => bounds.services,
+        // A local file system of Linux cuts a read short only at the file's end or at an error (`filemap_read`).
+        Kind::ShortRead if bounds.commands => false,
+        // The fault limit would withhold each of these, and they would crowd out others.
+        _ if bounds.keeps_all_data && kind.takes_durable(&Settings::new()) => false,
+        _ => kind.is_in_default_swarm() && (bounds.programs || !kind.is_of_programs()),
+    }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use contract::NodeId;
 use run::RunResult;
 use serde::{Deserialize, Serialize};
+use timeline::NodeNames;
 
 use super::decode::{OneOrMany, WithSpan, section};
 use super::diagnostic::{ProblemList, suggest};
@@ -25,7 +26,7 @@ section! {
         "reason" reason: WithSpan<String>,
         /// The failure's signature, or its start up to a slash. A list allows several. Required.
         "signature" signatures: WithSpan<OneOrMany>,
-        /// The node that the failure accuses, as in `n1`. A list allows several.
+        /// The node that the failure accuses, as in `n1` or `db-1`. A list allows several.
         "node" nodes: Option<WithSpan<OneOrMany>>,
         /// A text within one of the programs' lines that the failure shows.
         "output" output: Option<WithSpan<String>>,
@@ -138,7 +139,12 @@ impl LossPattern {
 }
 
 /// Checks all tables `[[known]]` of a file, and returns the findings of one row.
-pub(super) fn read(file: &File, row: Option<&str>, problems: &mut ProblemList) -> Vec<KnownFinding> {
+pub(super) fn read(
+    file: &File,
+    row: Option<&str>,
+    nodes: &NodeNames,
+    problems: &mut ProblemList,
+) -> Vec<KnownFinding> {
     let given_names = file.known.iter().map(|it| it.value.name.as_ref().map(|name| name.value.as_str()));
     let names = numbered(given_names.map(|name| (name, "known")));
     let mut findings = Vec::new();
@@ -152,7 +158,7 @@ pub(super) fn read(file: &File, row: Option<&str>, problems: &mut ProblemList) -
             name: name.clone(),
             reason: Vec::from_iter(given.reason.value.split_whitespace()).join(" "),
             signatures: given.signatures.value.0.iter().map(|it| it.value.clone()).collect(),
-            nodes: given.nodes.as_ref().map(|names| read_nodes(&names.value, problems)),
+            nodes: given.nodes.as_ref().map(|names| read_nodes(&names.value, nodes, problems)),
             output: given.output.as_ref().map(|it| it.value.clone()),
             fault: given.fault.map(|kind| kind.text.to_owned()),
             loss: given.loss.as_ref().map(LossPattern::of),
@@ -196,16 +202,17 @@ fn refuse_unknown_rows(file: &File, rows: &[WithSpan<String>], problems: &mut Pr
 }
 
 /// A node may lie beyond the cluster, because a row or an override can make the cluster smaller.
-fn read_nodes(names: &OneOrMany, problems: &mut ProblemList) -> BTreeSet<NodeId> {
-    let read = |WithSpan { value: name, span }: &WithSpan<String>| match name
-        .strip_prefix('n')
-        .and_then(|number| number.parse::<u16>().ok())
-    {
-        Some(number @ 1..) => Some(NodeId(number)),
-        _ => {
-            let help = "nodes are called n1, n2 and so on";
+fn read_nodes(names: &OneOrMany, nodes: &NodeNames, problems: &mut ProblemList) -> BTreeSet<NodeId> {
+    let read = |WithSpan { value: name, span }: &WithSpan<String>| {
+        let numbered =
+            name.strip_prefix('n').and_then(|number| number.parse().ok()).filter(|number| *number > 0);
+        numbered.map(NodeId).or_else(|| nodes.find(name)).or_else(|| {
+            let help = match nodes.all() {
+                [] => "nodes are called n1, n2 and so on".to_owned(),
+                known => suggest(name, known.iter().map(String::as_str)),
+            };
             problems.add_with_help(span.clone(), format!("there is no node `{name}`"), help)
-        }
+        })
     };
     names.0.iter().filter_map(read).collect()
 }

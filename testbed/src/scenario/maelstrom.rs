@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use super::calls;
 use super::decode::{WithSpan, section};
 use super::diagnostic::{ProblemList, Span};
 use super::names::{IsolationLevels, Topologies, ValidatedName};
 use super::scalar::{Multiplier, Proportion, RandomizableField};
 use super::sections::File;
 use crate::spec::MaelstromSpec;
-use crate::workload::call_kinds;
+use crate::workload::{call_kinds, maelstrom_kinds};
 
 section! {
     /// Settings for nodes that speak Maelstrom's protocol.
@@ -46,13 +47,18 @@ pub(super) fn check(file: &File, problems: &mut ProblemList) {
     };
     for (index, WithSpan { value, span }) in file.workloads.iter().enumerate() {
         let kind = value.kind.value.text;
-        match (is_spoken(file), call_kinds().contains(&kind)) {
+        match (is_spoken(file), maelstrom_kinds().contains(&kind)) {
+            (false, _) if calls::has_lines(file) => {}
+            (false, false) if call_kinds().contains(&kind) => {
+                let help = "give [cluster] a command, and client = { command = \"python3 client.py\" }";
+                refuse(span, &format!("`{kind}` is a workload for a client's command"), help);
+            }
             (false, true) => {
                 let help = "give [cluster] a command, and client = { speaks = \"maelstrom\" }";
                 refuse(span, &format!("`{kind}` is a workload of Maelstrom"), help);
             }
             (true, false) if kind != MaelstromSpec::OWN_WORKLOAD => {
-                let kinds = call_kinds().join(", ");
+                let kinds = maelstrom_kinds().join(", ");
                 refuse(
                     span,
                     &format!("Maelstrom's clients do not run `{kind}`"),

@@ -19,6 +19,7 @@
 //! # Ok::<(), seedbed_testbed::scenario::ScenarioError>(())
 //! ```
 
+pub(crate) mod calls;
 mod check;
 mod commands;
 mod comparison;
@@ -26,6 +27,7 @@ mod condition;
 mod decode;
 mod diagnostic;
 pub(crate) mod fault;
+pub(crate) mod fault_details;
 mod fault_targets;
 pub(crate) mod geography;
 mod known;
@@ -35,23 +37,28 @@ mod maxima;
 pub(crate) mod mix;
 mod names;
 pub(crate) mod options;
+mod own_test;
 mod parameters;
 mod reference;
 mod rows;
 pub(crate) mod scalar;
 pub(crate) mod sections;
 mod seeds;
+mod services;
 mod set;
 pub(crate) mod sql;
 mod target;
+mod templates;
+mod topology;
 mod warnings;
 
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
 use checker::formats::text;
 use contract::Seed;
-use run::spec::CommandSpec;
+use run::spec::{CommandSpec, FaultDetails};
 use serde::{Deserialize, Serialize};
 use toml::de::{DeTable, DeValue};
 
@@ -87,6 +94,7 @@ pub struct Scenario {
     pub(crate) geography: Option<Geography>,
     pub(crate) faults: Vec<FaultSpec>,
     pub(crate) swarm: Option<SwarmSpec>,
+    pub(crate) fault_details: BTreeMap<String, FaultDetails>,
     known: Vec<KnownFinding>,
 }
 
@@ -196,38 +204,44 @@ impl Scenario {
             // that.
             return Err(problems.into_error(&sources));
         }
-        let of_cluster =
-            |key: &str| root.get_ref().get("cluster").and_then(|cluster| cluster.get_ref().get(key));
-        let (protocol, has_command) = (of_cluster("protocol"), of_cluster("command").is_some());
+        let protocol = root.get_ref().get("cluster").and_then(|cluster| cluster.get_ref().get("protocol"));
+        let has_command = topology::has_commands(root.get_ref());
         if let Some(protocol) = protocol.filter(|_| has_command) {
             let help = "a cluster runs one or the other: leave one out";
             problems.add_with_help::<()>(protocol.span(), "the cluster has a command, too", help);
         }
+        problems.has_named_nodes = topology::has_named_nodes(root.get_ref());
         let name = protocol.and_then(|name| name.get_ref().as_str());
         problems.programs = has_command
             || name.is_some_and(|name| registry::by_name(name).is_none_or(registry::Protocol::is_program));
         maxima::check(root.get_mut(), &mut problems);
         let root = toml::Spanned::new(0..0, DeValue::Table(root.into_inner()));
-        let mut decoded = File::decode(&root, &mut problems);
-        decoded
-            .iter_mut()
-            .filter(|_| has_command)
-            .for_each(|it| it.cluster.protocol = ValidatedName::COMMANDS);
-        let commands =
-            decoded.as_ref().and_then(|decoded| commands::spec(&decoded.cluster, &sources, &mut problems));
-        let geography = decoded.as_ref().and_then(|file| Geography::of(&file.net, &mut problems));
-        let faults = decoded.as_ref().map(|file| check::check(file, commands.as_ref(), &mut problems));
-        let known = decoded.as_ref().map(|file| known::read(file, row, &mut problems)).unwrap_or_default();
-        if let (Some(file), Some(options)) =
-            (&decoded, root.get_ref().get("cluster").and_then(|c| c.get_ref().get("options")))
-            && file.cluster.options.is_fixed()
-            && !has_command
-        {
-            options::check(file.cluster.protocol.text, &later_versions, options, &mut problems);
-        }
-        let (Some(decoded), Some((faults, swarm)), true) = (decoded, faults, problems.is_empty()) else {
+        let Some(mut decoded) = File::decode(&root, &mut problems) else {
             return Err(problems.into_error(&sources));
         };
+        let root = root.get_ref().as_table().expect("the root was made from a table");
+        if has_command {
+            decoded.cluster.protocol = ValidatedName::COMMANDS;
+        }
+        services::arrange(&mut decoded.services, &mut problems);
+        let commands = commands::spec(&decoded, &sources, &mut problems);
+        if let Some(commands) = &commands {
+            topology::complete(&mut decoded, root, commands, &mut problems);
+        }
+        let geography = Geography::of(&decoded.net, &mut problems);
+        let resolved = fault_details::resolve(&mut decoded, commands.as_ref(), &mut problems);
+        let (faults, swarm) = check::check(&decoded, commands.as_ref(), resolved.operators, &mut problems);
+        let names = commands.as_ref().map(CommandSpec::node_names).unwrap_or_default();
+        let known = known::read(&decoded, row, &names, &mut problems);
+        if let Some(options) = root.get("cluster").and_then(|cluster| cluster.get_ref().get("options"))
+            && decoded.cluster.options.is_fixed()
+            && !has_command
+        {
+            options::check(decoded.cluster.protocol.text, &later_versions, options, &mut problems);
+        }
+        if !problems.is_empty() {
+            return Err(problems.into_error(&sources));
+        }
         let row = row.map(str::to_owned);
         let source = Source { file: file.to_owned(), text: text.to_owned(), set: set.to_vec(), row };
         let scenario = Self {
@@ -239,6 +253,7 @@ impl Scenario {
             geography,
             faults,
             swarm,
+            fault_details: resolved.details,
             known,
         };
         // Protocol options can be random, and only concrete values can be validated. Build the run for seed 0 to check
@@ -260,6 +275,11 @@ impl Scenario {
     /// The commands, if its nodes run unmodified programs.
     pub fn commands(&self) -> Option<&CommandSpec> {
         self.commands.as_ref()
+    }
+
+    /// Whether its runs have clients.
+    pub fn has_clients(&self) -> bool {
+        !self.file.workloads.is_empty()
     }
 
     /// The findings that it accepts, in the order of its file.

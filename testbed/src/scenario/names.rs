@@ -226,6 +226,12 @@ sets! {
     Topologies, "topology", run::spec::Topology::ALL.map(|(name, _)| name).into();
     /// The isolation levels of Maelstrom's transactions.
     IsolationLevels, "isolation level", checker::isolation::IsolationLevel::ALL.iter().map(|it| it.name()).collect();
+    /// The models of `seedbed check`.
+    Models, "model", checker::models::AnyModel::all().map(|model| model.name()).collect();
+    /// The exits after which a service's process starts again.
+    RestartPolicies, "restart policy", vec!["no", "on-failure", "always"];
+    /// The signals of a graceful stop.
+    Signals, "signal", run::spec::SignalName::ALL.map(|(name, _)| name).into();
     /// The encodings of keys and values in HTTP.
     Encodings, "encoding", vec!["text", "base64"];
     /// The behaviours of sockets and writes.

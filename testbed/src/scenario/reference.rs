@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::fault::length_key;
+use super::fault::{detail_key, length_key};
 use crate::plan::{KINDS, Measure, Scope, Setting, Unit, Word};
 use crate::units::{format_bit_rate, format_bytes, format_duration};
 
@@ -37,8 +37,10 @@ pub fn reference() -> String {
             let words: Vec<_> = words.iter().map(|word| word.name()).collect();
             format!("`{}`: {}", setting.name(), words.join(", "))
         };
-        let keys: Vec<_> =
-            lasts.into_iter().chain(measures).chain(info.settings.iter().map(setting)).collect();
+        let detail = detail_key(info.kind).map(|key| format!("`{key}`"));
+        let keys = Vec::from_iter(
+            lasts.into_iter().chain(measures).chain(info.settings.iter().map(setting)).chain(detail),
+        );
         text += &format!("| `{}` | {} | {strikes} | {} |\n", info.name, info.about, keys.join("; "));
     }
     text += "\n| Key | Meaning |\n|---|---|\n";

@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::commands::{Client, NodeOverrides, Output};
 use super::condition::{ClaimSchema, ConditionSchema, CoverageGoal, UsualClaims};
 use super::decode::{OneOrMany, TextTable, WithSpan, section};
+use super::fault_details::Operator;
 use super::known::Known;
 use super::latency::Latency;
 use super::maelstrom::Maelstrom;
@@ -15,11 +16,13 @@ use super::names::{
     ProtocolNames, RegionPresets, Services, Submissions, ValidatedName, Workloads,
 };
 use super::options::ProtocolOptions;
+use super::own_test::Test;
 use super::parameters::FaultParameters;
 use super::rows::RowOverrides;
 use super::scalar::{
     BitRate, ByteSize, Multiplier, Proportion, RandomizableField, RatePerSecond, RelativeWeight,
 };
+use super::services::Service;
 use super::sql::Isolation;
 use super::target::{PartitionGroups, TargetList, TargetSchema};
 use crate::measure::Claim;
@@ -36,6 +39,12 @@ section! {
         "tags" tags: Vec<String> = "[]",
         /// The servers, clients and protocol.
         "cluster" cluster: Cluster = "{}",
+        /// Named services, each with its own command. They replace `cluster.command`.
+        "service" services: TextTable<Service> = "{}",
+        /// Your own test of the services or the cluster.
+        "test" test: Option<WithSpan<Test>>,
+        /// Commands of the operator, by their names. Faults and swarms run them.
+        "operator" operators: TextTable<Operator> = "{}",
         /// Storage engine settings.
         "engine" engine: Engine = "{}",
         /// A transactional store over several replica groups. Without it, servers hold a single key-value store.
@@ -439,6 +448,12 @@ section! {
         /// default to the node that matched `when`, or otherwise usually a random node. For a partition with a shape,
         /// it is the node at the centre.
         "target" target: Option<WithSpan<TargetList>>,
+        /// The services among whose replicas the targets are drawn. By default all that are not spared.
+        "among" among: Option<WithSpan<OneOrMany>>,
+        /// The name of the table `operator` whose command it runs. By default the fault's own name.
+        "operator" operator: Option<WithSpan<String>>,
+        /// A pattern for the only paths in a command's `{data}` that it damages, such as `*.wal`.
+        "files" files: Option<WithSpan<String>>,
         /// Duration of the fault.
         "for" lasts: Option<WithSpan<RandomizableField<Duration>>>,
         /// Downtime before the node restarts.
@@ -448,7 +463,8 @@ section! {
 
     /// Randomly generated faults. Each seed turns each kind on or off, and draws every magnitude.
     Swarm {
-        /// Fault kinds to draw from. By default all but `rollback`, `lost-file` and `redeliver`.
+        /// Fault kinds to draw from. By default all but `rollback`, `lost-file` and `redeliver`. Only services get
+        /// graceful stops by default.
         "kinds" kinds: Option<Vec<WithSpan<ValidatedName<Faults>>>>,
         /// Further kinds, beside those of `kinds`.
         "more-kinds" more_kinds: Vec<WithSpan<ValidatedName<Faults>>> = "[]",
@@ -531,7 +547,7 @@ section! {
 
     /// Time and event limits of a run.
     Budget {
-        /// Simulated duration of a run.
+        /// Simulated duration of a run. With services or a test it is that of the load, and the default is 10s.
         "time" time: WithSpan<RandomizableField<Duration>> = "60s",
         /// Maximum number of events. A run that needs more is inconclusive.
         "events" events: WithSpan<RandomizableField<u64>> = "5_000_000",

@@ -2,6 +2,7 @@
 
 use rand::Rng;
 
+use super::calls;
 use super::commands::Client;
 use super::decode::WithSpan;
 use super::diagnostic::{ProblemList, Span};
@@ -74,7 +75,9 @@ fn check_without_sql(file: &File, refuse: &mut dyn FnMut(&Span, &str, &str)) {
         refuse(&kind.span, &format!("`{}` is a workload of SQL", kind.value.text), help);
     }
     let isolation = file.transactions.as_ref().map(|given| &given.value.isolation);
-    if let Some(isolation) = isolation.filter(|given| given.value.min() == Isolation::ReadCommitted) {
+    if let Some(isolation) = isolation.filter(|given| given.value.min() == Isolation::ReadCommitted)
+        && !calls::has_own_model(file)
+    {
         refuse(
             &isolation.span,
             "only SQL clients can ask for `read-committed`",
@@ -87,7 +90,7 @@ fn check_without_sql(file: &File, refuse: &mut dyn FnMut(&Span, &str, &str)) {
 }
 
 fn check_with_sql(file: &File, client: &WithSpan<Client>, refuse: &mut dyn FnMut(&Span, &str, &str)) {
-    let (given, is_built_in) = (&client.value, file.cluster.command.is_none());
+    let (given, is_built_in) = (&client.value, file.first_command().is_none());
     if let Some(why) = registry::why_no_sql(file.cluster.protocol.text) {
         refuse(&client.span, why, "leave out `client`, or give a `command` that serves SQL");
     }

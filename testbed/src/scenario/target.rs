@@ -10,16 +10,19 @@ use toml::de::DeValue;
 use super::decode::{Decode, TomlValue, WithSpan, mismatch};
 use super::diagnostic::{ProblemList, suggest};
 use crate::plan::{ClientTarget, Shape, Target};
+use crate::report::lasting;
 
 /// A node or a client, by its name or its role.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Endpoint {
     Node(Target),
     Client(ClientTarget),
+    /// A service or a replica. It is replaced with its nodes before the fault is checked.
+    Named(&'static str),
 }
 
 impl Endpoint {
-    fn parse(text: &str) -> Option<Self> {
+    pub(super) fn parse(text: &str) -> Option<Self> {
         let number = |prefix| text.strip_prefix(prefix)?.parse().ok().filter(|number| *number > 0);
         let role = Self::roles().find(|(name, _)| *name == text).map(|(_, role)| role);
         role.or(number('n').map(|number| Self::Node(Target::Node(NodeId(number)))))
@@ -45,6 +48,7 @@ impl fmt::Display for Endpoint {
         match self {
             Self::Node(target) => target.fmt(f),
             Self::Client(target) => target.fmt(f),
+            Self::Named(name) => f.write_str(name),
         }
     }
 }
@@ -54,7 +58,8 @@ impl Decode for Endpoint {
         let DeValue::String(text) = node.get_ref() else {
             return mismatch(node, "a node such as \"n1\" or \"@leader\"", problems);
         };
-        Self::parse(text).or_else(|| {
+        let named = || problems.has_named_nodes.then(|| Self::Named(lasting(text)));
+        Self::parse(text).or_else(named).or_else(|| {
             let help = suggest(text, ["n1", "c1"].into_iter().chain(Self::roles().map(|(name, _)| name)));
             problems.add_with_help(node.span(), format!("`{text}` names no node or client"), help)
         })
@@ -73,6 +78,7 @@ impl JsonSchema for Endpoint {
                 generator.subschema_for::<TargetSchema>(),
                 {"type": "string", "enum": ClientTarget::ROLES.map(|(name, _)| name)},
                 {"type": "string", "pattern": "^c[1-9][0-9]*$"},
+                {"type": "string", "description": "A service or a replica.", "pattern": "^[a-z][a-z0-9_-]*$"},
             ],
         })
     }

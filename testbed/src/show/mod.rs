@@ -10,7 +10,7 @@ use view::page::{Chapter, Tone};
 use view::wording::plain;
 
 use crate::registry::{self, run_spec_within};
-use crate::report::{Report, Verdict};
+use crate::report::{Properties, PropertyRuns, Report, Verdict};
 
 pub use self::curves::Curves;
 pub use crate::compat::{Recording, chapter};
@@ -38,7 +38,9 @@ pub fn record_within(
     exceeded: &mut Ask<'_>,
 ) -> Result<(RunResult, Timeline), Unfinished> {
     let mut once = |keep, logging: Option<Logging>, mut context: RunContext| {
-        let recorder = Recorder::new(Timeline::new(&spec.system.to_string(), spec.world.nodes, keep));
+        let mut timeline = Timeline::new(&spec.system.to_string(), spec.world.nodes, keep);
+        timeline.names = spec.node_names();
+        let recorder = Recorder::new(timeline);
         context.recorder = recorder.clone();
         let run = || run_spec_within(spec, context, exceeded);
         let result = match logging {
@@ -73,16 +75,23 @@ pub fn run_chapter(spec: &RunSpec, report: &Report, reproduce: String) -> Chapte
     chapter.reproduce = reproduce;
     let has_engine = registry::find(&spec.system.name).is_some_and(|known| known.replicates);
     let engine = if has_engine { format!(" on {}", spec.engine) } else { String::new() };
-    chapter.facts = vec![
-        ("Nodes", format!("{} × {}{engine}", spec.world.nodes, spec.system)),
-        ("Answered", format!("{} of {}", report.operations.answered, report.operations.invoked)),
-        ("Messages", report.world.messages_sent.to_string()),
-        ("Digest", report.digest.to_string()),
-    ];
+    let names = spec.node_names();
+    let nodes = match names.all() {
+        [] => format!("{} × {}{engine}", spec.world.nodes, spec.system),
+        all => all.join(", "),
+    };
+    chapter.facts = vec![("Nodes", nodes)];
+    if spec.world.clients > 0 || report.operations.invoked > 0 {
+        chapter
+            .facts
+            .push(("Answered", format!("{} of {}", report.operations.answered, report.operations.invoked)));
+    }
+    chapter.facts.push(("Messages", report.world.messages_sent.to_string()));
+    chapter.facts.push(("Digest", report.digest.to_string()));
     chapter.facts.extend(planted(report.bug));
-    let faults = report
-        .faults()
-        .map(|fired| [plain(&fired.at.to_string()), fired.name.clone(), plain(&fired.description())]);
+    let faults = report.faults().map(|fired| {
+        [plain(&fired.at.to_string()), fired.name.clone(), plain(&fired.description_with(&names))]
+    });
     chapter.table("Faults", ["Time", "Name", "What it did"], faults);
     let reached = report.counts().filter(|(_, times)| *times > 0);
     chapter.table(
@@ -91,6 +100,27 @@ pub fn run_chapter(spec: &RunSpec, report: &Report, reproduce: String) -> Chapte
         reached.map(|(name, times)| [name.to_owned(), times.to_string()]),
     );
     chapter
+}
+
+/// Like [`run_chapter`], with the properties of the run's commands.
+pub fn result_chapter(spec: &RunSpec, run: &RunResult, reproduce: String) -> Chapter {
+    let mut chapter = run_chapter(spec, &run.report, reproduce);
+    if let Some(guests) = &run.guests {
+        add_properties(&mut chapter, "Properties", &guests.properties);
+    }
+    chapter
+}
+
+/// Adds the table of properties to a chapter, if there are any.
+pub fn add_properties(chapter: &mut Chapter, title: &str, properties: &Properties) {
+    let row = |(name, runs): (&str, PropertyRuns)| {
+        [name.to_owned(), runs.kind.to_string(), runs.status().to_string(), runs.deciding_runs().to_string()]
+    };
+    chapter.table(
+        title,
+        ["Property", "Demand", "Result", "Runs"],
+        properties.by_status().into_iter().map(row),
+    );
 }
 
 /// A chapter fact that names and describes the planted bug.

@@ -68,7 +68,7 @@ impl ShrinkSearch<'_> {
         if self.needs_whole_run() {
             return;
         }
-        let end = self.best.report.simulated + Duration::from_nanos(1);
+        let end = self.best.end + Duration::from_nanos(1);
         if end < self.best.spec.until {
             let sooner = ending(&self.best.spec, end);
             self.accept(sooner);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use contract::{NodeId, Time};
 
 use super::search::FailingRun;
-use crate::plan::{Action, Draw, PlannedFault, Target, Targets, Trigger, origin};
+use crate::plan::{Action, Draw, Kind, PlannedFault, Target, Targets, Trigger, origin};
 use crate::planning::branch::{exact_trigger, reschedule};
 use crate::registry;
 use crate::report::Fired;
@@ -19,7 +19,7 @@ const MILLISECOND: u64 = 1_000_000;
 /// Replaces the schedule with one concrete entry per strike, without draws or roles. `trigger` chooses each fault's
 /// trigger. Other events at the same time still run first, as in the original run.
 pub(super) fn as_struck(best: &FailingRun, trigger: impl Fn(&Fired) -> Trigger) -> RunSpec {
-    let strikes = reschedule(&best.report.fired, best.spec.branches(), trigger);
+    let strikes = reschedule(&best.fired, best.spec.branches(), trigger);
     let mut spec = best.spec.clone();
     spec.schedule = strikes.into_iter().map(|strike| strike.entry).collect();
     (0..).zip(&mut spec.schedule).for_each(|(id, entry)| entry.set_id(id));
@@ -83,7 +83,11 @@ fn with_action(spec: &RunSpec, index: usize, action: Action) -> RunSpec {
 fn merged(spec: &RunSpec, index: usize, other: usize) -> Option<RunSpec> {
     let (one, two) = (&spec.schedule[index].fault()?.action, &spec.schedule[other].fault()?.action);
     let (Targets::Nodes(mine), Targets::Nodes(theirs)) = (&one.aim, &two.aim) else { return None };
-    if index == other || one.kind != two.kind || theirs.iter().all(|target| mine.contains(target)) {
+    if index == other
+        || one.kind != two.kind
+        || one.kind == Kind::Operator
+        || theirs.iter().all(|target| mine.contains(target))
+    {
         return None;
     }
     let mut both = [mine.clone(), theirs.clone()].concat();
@@ -137,6 +141,8 @@ pub(super) fn with_nodes(spec: &RunSpec, nodes: u16) -> Option<RunSpec> {
     let suits = registry::check_system(&spec.system, Some(usize::from(nodes))).is_ok();
     // Fewer servers would give each group fewer replicas.
     let suits = suits && (spec.placement.is_none() || usize::from(nodes) >= contract::placement::REPLICAS);
+    // Services and tests name their nodes.
+    let suits = suits && !spec.has_start_up();
     if spec.founders.is_some() || spec.branches().next().is_some() || !suits {
         return None;
     }

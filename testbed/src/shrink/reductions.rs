@@ -66,7 +66,7 @@ fn operations(best: &FailingRun) -> Vec<RunSpec> {
 }
 
 fn times(best: &FailingRun) -> Vec<RunSpec> {
-    let (spec, end) = (&best.spec, best.report.simulated);
+    let (spec, end) = (&best.spec, best.end);
     let mut reductions = vec![ending(spec, end + Duration::from_nanos(1))];
     for eighths in [4, 6, 7] {
         reductions.push(ending(spec, Time(spec.until.0 / 8 * eighths)));

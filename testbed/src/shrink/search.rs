@@ -2,13 +2,13 @@
 
 use std::sync::OnceLock;
 
-use contract::{Bugs, ClientId, Seed};
+use contract::{Bugs, ClientId, Seed, Time};
 use run::{RunContext, RunSpec};
 
 use super::weight::{least, weight};
 use super::{Effort, Progress, Size, Workers};
 use crate::registry;
-use crate::report::{Finding, Report, Verdict};
+use crate::report::{Finding, Fired, Report, Verdict};
 use crate::scenario::KnownFinding;
 
 /// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
@@ -19,6 +19,9 @@ const BATCH: usize = 32;
 pub(super) struct FailingRun {
     pub(super) spec: RunSpec,
     pub(super) report: Report,
+    /// Its faults and its end, in the time of the spec.
+    pub(super) fired: Vec<Fired>,
+    pub(super) end: Time,
     pub(super) invoked: Vec<(ClientId, u64)>,
     weight: u64,
     /// The name of the known finding that it shows.
@@ -32,7 +35,9 @@ impl FailingRun {
         let struck = run.report.fired.iter().filter(|fired| fired.action.is_some()).count();
         let weight = weight(&spec, struck, run.invoked.len(), run.report.simulated);
         let known = KnownFinding::of_run(known, &run).map(|finding| finding.name.clone());
-        Self { spec, report: run.report, invoked: run.invoked, weight, known }
+        let fired = run.fired_in_spec_time();
+        let end = run.spec_time(run.report.simulated);
+        Self { spec, fired, end, report: run.report, invoked: run.invoked, weight, known }
     }
 
     pub(super) fn size(&self) -> Size {

@@ -4,7 +4,7 @@ use contract::{Bug, Seed};
 
 use super::{End, ScenarioTotals, Sweep};
 use crate::plan::Sometimes;
-use crate::report::RunWarning;
+use crate::report::{PropertyStatus, RunWarning};
 use crate::usual::Shift;
 
 /// What a sweep has shown. A later variant overrides an earlier one.
@@ -74,6 +74,13 @@ pub enum Caveat {
     OnlyKnownFindings,
     /// Every run that passed has this warning.
     Warning(RunWarning),
+    /// No run reached a property that must be reached, or made one true that must sometimes be.
+    PropertyMissed {
+        /// Its name.
+        name: String,
+        /// Which of the two it is.
+        status: PropertyStatus,
+    },
 }
 
 impl Caveat {
@@ -89,6 +96,7 @@ impl Caveat {
             | Self::Inconclusive { .. }
             | Self::NoOperationAnswered
             | Self::OnlyKnownFindings
+            | Self::PropertyMissed { .. }
             | Self::SituationNotReached { is_required: true, .. } => Conclusion::Inconclusive,
             Self::ShardConflict(_) | Self::Unstable(_) => Conclusion::NotDeterministic,
             Self::Shifted(_) => Conclusion::Violation,
@@ -134,6 +142,9 @@ impl Sweep<'_> {
         caveats.extend(totals.is_unanswered().then_some(Caveat::NoOperationAnswered));
         if totals.runs_with_known_findings() > 0 && tally.ok == 0 && tally.findings.is_empty() {
             caveats.push(Caveat::OnlyKnownFindings);
+        }
+        for (name, status) in totals.properties.missed() {
+            caveats.push(Caveat::PropertyMissed { name: name.to_owned(), status });
         }
         caveats.extend(totals.warnings.iter().flatten().cloned().map(Caveat::Warning));
         let calls = Vec::from_iter(totals.unsupported_calls.iter().cloned());

@@ -10,7 +10,7 @@ use sim::Digest;
 use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
-use crate::report::{Finding, FindingKind, Report, RunWarning, SITUATIONS, Verdict, lasting};
+use crate::report::{Finding, FindingKind, Properties, Report, RunWarning, SITUATIONS, Verdict, lasting};
 use crate::scenario::{KnownFinding, ScenarioError};
 use crate::twice;
 use crate::usual::{self, UsualClaim};
@@ -68,6 +68,9 @@ pub struct RunRecord {
     /// Which of the scenario's usual claims hold, if the run passed.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) usual: Vec<bool>,
+    /// The results of the assertions and the test's commands.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) properties: Properties,
     #[serde(skip)]
     finding: Option<Box<Finding>>,
 }
@@ -77,7 +80,7 @@ pub struct RunRecord {
 pub fn summary_evidence(finding: &Finding) -> &[String] {
     let lines_max = match finding.kind() {
         FindingKind::Liveness => 9,
-        FindingKind::NodeStopped => usize::MAX,
+        FindingKind::NodeStopped | FindingKind::Test => usize::MAX,
         _ => 0,
     };
     &finding.evidence[..finding.evidence.len().min(lines_max)]
@@ -127,6 +130,7 @@ impl RunRecord {
             Ok(run) => Self {
                 known_finding: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
                 warnings: run.warnings,
+                properties: run.guests.as_ref().map(|guests| guests.properties.clone()).unwrap_or_default(),
                 unsupported: run.guests.unwrap_or_default().unsupported_calls,
                 usual: if run.report.verdict == Verdict::Ok {
                     usual::judge(claims, &run.measurements)

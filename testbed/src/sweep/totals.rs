@@ -11,7 +11,7 @@ use serde::{Serialize, Serializer};
 use super::index_set::IndexSet;
 use super::{Group, RunRecord, Tally, Task, Work};
 use crate::replay::{Replay, SavedRun};
-use crate::report::RunWarning;
+use crate::report::{Properties, RunWarning};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError, Seeds};
 use crate::shrink::Workers;
 use crate::spec::RunSpec;
@@ -57,6 +57,8 @@ pub struct ScenarioTotals<'a> {
     pub known_findings: Vec<KnownRuns<'a>>,
     /// The lowest seed whose run is inconclusive, and the reason.
     pub first_undecided: Option<(Seed, String)>,
+    /// The results of the assertions and the test's commands.
+    pub properties: Properties,
     work: &'a Work,
     /// The indexes of the seeds that have a run record.
     recorded: IndexSet,
@@ -168,6 +170,7 @@ impl<'a> Sweep<'a> {
             details: BTreeMap::new(),
             known_findings: scenario.known_findings().iter().map(unseen).collect(),
             first_undecided: None,
+            properties: Properties::default(),
             work,
             recorded: IndexSet::default(),
             busy_passes: Tally::default(),
@@ -234,6 +237,7 @@ impl<'a> Sweep<'a> {
         totals.recorded.insert(index..index + 1);
         record.add_to(&mut totals.tally);
         totals.usual.add(&record.usual);
+        totals.properties.add(&record.properties);
         if let Some(name) = &record.known_finding
             && let Some(known) = totals.known_findings.iter_mut().find(|it| it.finding.name == *name)
         {
@@ -343,7 +347,8 @@ impl ScenarioTotals<'_> {
 
     /// Whether no run got an answer, and some run was inconclusive or passed with operations.
     pub(super) fn is_unanswered(&self) -> bool {
-        self.busy_passes.inconclusive + self.tally.inconclusive > 0 && self.tally.is_silent()
+        let doubtful_runs = self.busy_passes.inconclusive + self.tally.inconclusive;
+        self.scenario.has_clients() && doubtful_runs > 0 && self.tally.is_silent()
     }
 
     /// The scenario's [usual claims](Scenario::usual) that have held in clearly fewer runs.

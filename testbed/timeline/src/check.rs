@@ -32,6 +32,8 @@ pub enum FindingKind {
     Availability,
     /// The messages or the latencies of a Maelstrom test are too high.
     Threshold,
+    /// A command of the user's test failed, or an assertion of an SDK.
+    Test,
 }
 
 /// The name of each check, as in replays and JSON, with its kind and its [headline](headline_of).
@@ -107,6 +109,9 @@ const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
     ("leak", FindingKind::Leak, None),
     ("always", FindingKind::Safety, None),
     ("eventually", FindingKind::Convergence, None),
+    ("test", FindingKind::Test, Some("A test command failed")),
+    ("property", FindingKind::Test, Some("An assertion failed")),
+    ("not-ready", FindingKind::Convergence, Some("A service did not recover")),
     // Whole runs.
     ("liveness", FindingKind::Liveness, Some("Too little progress after the faults ended")),
     ("expect", FindingKind::Expectation, None),

@@ -10,6 +10,7 @@ mod check;
 mod event;
 mod history;
 mod holding;
+mod names;
 mod note;
 mod replicas;
 mod scene;
@@ -28,6 +29,7 @@ pub use crate::blame::Blame;
 pub use crate::check::{FindingKind, expectation_of, headline_of};
 pub use crate::event::{Band, Event, Operation, Outcome, Text, What};
 pub use crate::holding::{Holding, Lasting, Terms};
+pub use crate::names::NodeNames;
 pub use crate::note::{Content, Detail, FileChange, Layout, Note};
 use crate::replicas::ReplicaTracker;
 pub use crate::scene::Scene;
@@ -65,6 +67,8 @@ pub struct Timeline {
     pub protocol: String,
     /// How many nodes there are.
     pub nodes: u16,
+    /// Their names.
+    pub names: NodeNames,
     /// Whether times are numbers of steps, as in a script.
     pub counts_steps: bool,
     /// In the order in which they happened.

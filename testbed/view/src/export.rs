@@ -33,7 +33,7 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
             Some(Address::Client(client)) => u32::from(timeline.nodes) + u32::from(client.0),
         };
         if named.insert(pid) {
-            let name = who.map_or("faults".to_owned(), |who| who.to_string());
+            let name = who.map_or("faults".to_owned(), |who| timeline.names.of(who));
             let naming = json!({ "ph": "M", "name": "process_name", "pid": pid, "tid": pid, "args": { "name": name } });
             write!(out, "{}{naming}", std::mem::replace(&mut before, ",\n"))?;
         }
@@ -48,7 +48,10 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
     }
     // Two faults can overlap without one containing the other. Chrome's trace format allows that only for asynchronous
     // events (`b` and `e`).
-    let faults = timeline.bands.iter().map(|band| (None, "fault", band.text.clone(), band.from, band.until));
+    let faults = timeline
+        .bands
+        .iter()
+        .map(|band| (None, "fault", timeline.names.reword(&band.text), band.from, band.until));
     let operations = timeline.operations.iter().map(|operation| {
         let (text, until) =
             (format!("{}: {}", operation.text, operation.result()), operation.returned.map(|(at, _)| at));

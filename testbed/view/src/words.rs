@@ -14,11 +14,18 @@ const QUOTED_MAX: usize = 100;
 
 /// Describes the event at an index. The text follows the name of its node or client.
 pub(crate) fn phrase(timeline: &Timeline, messages: &SentMessages<'_>, index: usize) -> String {
+    let names = &timeline.names;
     match &timeline.events[index].what {
-        What::Send { to, text, .. } => format!("sends {} to {to}", quoted(timeline.message(text))),
+        What::Send { to, text, .. } => {
+            format!("sends {} to {}", quoted(timeline.message(text)), names.of(*to))
+        }
         What::Receive(id) => messages.get(*id).map_or("receives an earlier message".to_owned(), |message| {
             let again = if message.received == Some(index) { "" } else { " again" };
-            format!("receives {} from {}{again}", quoted(timeline.message(message.text)), message.from)
+            format!(
+                "receives {} from {}{again}",
+                quoted(timeline.message(message.text)),
+                names.of(message.from)
+            )
         }),
         What::Lose(_, why) => format!("a message is {why}"),
         What::Timer => "wakes on a timer".to_owned(),
@@ -35,8 +42,8 @@ pub(crate) fn phrase(timeline: &Timeline, messages: &SentMessages<'_>, index: us
         What::Holds(holding) => format!("is {holding}"),
         What::DiskDone(_) => "completes a disk request".to_owned(),
         What::Up => "restarts".to_owned(),
-        What::Fault(text) => format!("A fault strikes: {text}"),
-        What::Heal(text) => format!("A fault ends: {text}"),
+        What::Fault(text) => names.reword(&format!("A fault strikes: {text}")),
+        What::Heal(text) => names.reword(&format!("A fault ends: {text}")),
         What::Invoke(index) => match transaction(timeline, *index) {
             Some(name) => format!("begins {name}"),
             None => format!("calls {}", quoted(&timeline.operations[*index].text)),

@@ -12,6 +12,7 @@ use super::{HuntArgs, HuntFinding, HuntResults};
 use crate::commands::replay_line;
 use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
+use crate::properties;
 use crate::show::bug_not_reached;
 use crate::term::{Style, Terminal};
 use crate::text::{count, counted, one_line, span};
@@ -34,6 +35,7 @@ pub(super) fn show(
             "unusual": Vec::from_iter(results.shifts.iter().map(|(_, shift)| shift)),
             "inconclusive": results.inconclusive.as_ref().map_or(0, |(runs, _)| *runs),
             "known_findings": Vec::from_iter(hunts.iter().flat_map(known_documents)),
+            "properties": Vec::from_iter(hunts.iter().filter_map(properties_document)),
             "deterministic": results.difference.is_none(),
         }));
     }
@@ -66,6 +68,10 @@ pub(super) fn show(
     let of = |scenario: &str| if hunts.len() > 1 { format!(" of {scenario}") } else { String::new() };
     for hunt in hunts {
         let of = of(&hunt.scenario().name());
+        lines.extend(properties::sum_table(hunt.properties(), false).lines().map(str::to_owned));
+        if let Some((name, status)) = hunt.properties().missed().next().filter(|_| findings == 0) {
+            lines.push(wrapped("  inconclusive: ", &one_line(&(properties::miss(name, status) + &of))));
+        }
         for (finding, runs) in hunt.known_findings().filter(|(_, runs)| *runs > 0) {
             let what = one_line(&format!("{}{of}: {}", finding.name, counted(runs, "run")));
             lines.push(format!("  {} {what}", term.paint(out, Style::Yellow, "known")));
@@ -107,8 +113,14 @@ pub(super) fn show(
         _ if findings > 0 => Exit::Violation,
         _ if results.inconclusive.is_some() || unmet.is_some() || results.runs == 0 => Exit::Inconclusive,
         _ if hunts.iter().any(Hunt::has_only_known_findings) => Exit::Inconclusive,
+        _ if hunts.iter().any(|hunt| hunt.properties().missed().next().is_some()) => Exit::Inconclusive,
         _ => Exit::Holds,
     }
+}
+
+fn properties_document(hunt: &Hunt<'_>) -> Option<Value> {
+    let all = Some(hunt.properties()).filter(|all| !all.is_empty())?;
+    Some(json!({ "scenario": hunt.scenario().name(), "properties": properties::document(all) }))
 }
 
 fn known_documents(hunt: &Hunt<'_>) -> Vec<Value> {

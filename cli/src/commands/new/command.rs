@@ -37,12 +37,7 @@ pub(super) fn run(folder: &Path, command: &str, term: &Terminal) -> Result<Exit,
     };
     let (path, text): (_, String) = (folder.join("scenario.toml"), SCENARIO.lines().map(fill).collect());
     Scenario::parse(&path.display().to_string(), &text, &[])?;
-    let write = || {
-        fs::create_dir(folder)
-            .and_then(|()| fs::write(&path, &text))
-            .and_then(|()| fs::write(folder.join("client.py"), CLIENT))
-    };
-    write().map_err(|error| Problem::Write(folder.to_owned(), error))?;
+    super::folder::write(folder, [("scenario.toml", text.as_str()), ("client.py", CLIENT)])?;
     let next = if is_redis { "run it with" } else { "make client.py talk to your system, and then run" };
     let (folder, path) = (quoted(&folder.display().to_string()), quoted(&path.display().to_string()));
     term.write(

@@ -1,6 +1,5 @@
 //! `seedbed new NAME --lab LAB`: a folder with the skeleton of a lab.
 
-use std::fs;
 use std::path::Path;
 
 use crate::exit::Exit;
@@ -91,15 +90,7 @@ pub(super) fn run(folder: &Path, lab: &Lab, language: Language, term: &Terminal)
     };
     let guide = lab.guide();
     let own = [(GUIDE, &*guide), (".gitignore", "/node\n/runs\n/target\n")];
-    let write = || {
-        fs::create_dir_all(folder.parent().unwrap_or(folder))?;
-        fs::create_dir(folder)?;
-        own.iter().chain(groups.iter().copied().flatten()).try_for_each(|(name, text)| {
-            let path = folder.join(name);
-            fs::create_dir_all(path.parent().unwrap_or(folder)).and_then(|()| fs::write(path, text))
-        })
-    };
-    write().map_err(|error| Problem::Write(folder.to_owned(), error))?;
+    super::folder::write(folder, own.iter().chain(groups.iter().copied().flatten()).copied())?;
     let (folder, seedbed) = (quoted(&folder.display().to_string()), quoted(&myself()));
     let text = format!(
         "wrote {folder}; read its {GUIDE}, and grade it with\n  cd {folder} && {seedbed} grade {}\n",

@@ -8,6 +8,7 @@ use testbed::sweep::{KnownRuns, ScenarioTotals, Sweep};
 use super::SweepReport;
 use super::args::JsonFormat;
 use crate::exit::Exit;
+use crate::properties;
 use crate::term::Terminal;
 
 /// Prints an event, if events are wanted.
@@ -69,6 +70,7 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         "not_finished": Vec::from_iter(unfinished),
         "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
         "unusual": Vec::from_iter(totals.shifts()),
+        "properties": properties::document(&totals.properties),
         "evidence": BTreeMap::from_iter(evidence),
         "replays": BTreeMap::from_iter(saved),
         "not_saved": BTreeMap::from_iter(lost),

@@ -1,8 +1,9 @@
-//! A sweep as JUnit XML, with one test case per scenario.
+//! A sweep as JUnit XML, with one test case per scenario and per property.
 
 use std::path::Path;
 use std::slice;
 
+use testbed::report::{PropertyRuns, PropertyStatus};
 use testbed::sweep::{ScenarioTotals, Sweep, SweepFinding};
 
 use super::notes::{self, SweepCaveat};
@@ -23,6 +24,7 @@ pub(super) fn begin(path: &Path) -> Result<(), Problem> {
 pub(super) fn write(report: &SweepReport<'_>, path: &Path) -> Result<(), Problem> {
     let sweep = &report.sweep;
     let cases = sweep.scenarios.iter().map(|totals| scenario_case(sweep, totals));
+    let cases = cases.chain(sweep.scenarios.iter().flat_map(property_cases));
     save(cases.chain(error(&notes::of_sweep(sweep)).map(whole_sweep_case)).collect(), Some(report), path)
 }
 
@@ -60,6 +62,26 @@ fn scenario_case(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> XmlElement {
         .attribute("name", totals.scenario.name())
         .attribute("classname", &totals.scenario.source().file)
         .children(status.into_iter().chain([XmlElement::new("system-out").text(&lines.join("\n"))]))
+}
+
+fn property_cases(totals: &ScenarioTotals<'_>) -> Vec<XmlElement> {
+    let case = |(name, runs): (&str, PropertyRuns)| {
+        let result = format!("{} in {}", runs.status(), counted(runs.deciding_runs(), "run"));
+        let status = match runs.status() {
+            PropertyStatus::Held => None,
+            PropertyStatus::Failed if totals.findings().next().is_some() => Some(("failure", result.clone())),
+            // A known finding does not fail the sweep.
+            PropertyStatus::Failed => Some(("skipped", "only known findings failed it".to_owned())),
+            status if runs.is_missed() => Some(("error", status.to_string())),
+            status => Some(("skipped", status.to_string())),
+        };
+        let status = status.map(|(element, message)| XmlElement::new(element).attribute("message", message));
+        XmlElement::new("testcase")
+            .attribute("name", name)
+            .attribute("classname", totals.scenario.name())
+            .children(status.into_iter().chain([XmlElement::new("system-out").text(&result)]))
+    };
+    totals.properties.by_status().into_iter().map(case).collect()
 }
 
 fn failure(findings: &[SweepFinding<'_>]) -> Option<XmlElement> {

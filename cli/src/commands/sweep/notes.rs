@@ -6,6 +6,7 @@ use testbed::view::wording::plain;
 
 use super::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
+use crate::properties;
 use crate::show::bug_not_reached;
 use crate::text::counted;
 
@@ -57,7 +58,11 @@ fn note<'a>(totals: Option<&ScenarioTotals<'a>>, caveat: &Caveat) -> SweepCaveat
         Caveat::UnsupportedCalls(calls) => {
             ("unsupported", format!("{}: each failed with ENOSYS", calls.join(", ")))
         }
-        Caveat::Warning(warning) => ("warning", warning.to_string()),
+        Caveat::PropertyMissed { name, status } => ("inconclusive", properties::miss(name, *status)),
+        Caveat::Warning(warning) => {
+            let names = scenario.and_then(Scenario::commands).map(|it| it.node_names()).unwrap_or_default();
+            ("warning", names.reword(&warning.to_string()))
+        }
         Caveat::Shifted(shift) => ("unusual", shift.to_string()),
         Caveat::ShardConflict(shard) => {
             ("not deterministic", format!("shard {shard} ran twice with different digests"))

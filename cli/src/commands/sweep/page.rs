@@ -20,7 +20,7 @@ pub(super) fn chapters(report: &SweepReport<'_>) -> Vec<Packed> {
     let runs = sweep.findings().take(RUNS_MAX).map(|found| {
         let spec = found.spec();
         let (run, timeline) = show::record(&spec, Keep::default(), None);
-        show::run_chapter(&spec, &run.report, finding::command(&found)).pack(Some(timeline), chapters)
+        show::result_chapter(&spec, &run, finding::command(&found)).pack(Some(timeline), chapters)
     });
     [summary(report).pack(None, chapters)].into_iter().chain(runs).collect()
 }
@@ -70,6 +70,11 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
         })
     });
     chapter.table("Known findings", ["Name", "Scenario", "Seeds", "Reason"], known);
+    for totals in &sweep.scenarios {
+        let of =
+            if sweep.scenarios.len() > 1 { format!(" of {}", totals.scenario.name()) } else { String::new() };
+        show::add_properties(&mut chapter, &format!("Properties{of}"), &totals.properties);
+    }
     let share = |runs: u64| 100.0 * runs as f64 / all.runs as f64;
     let marks = all.counts.iter().map(|(name, n)| Mark {
         name: (*name).to_owned(),

@@ -8,6 +8,7 @@ use testbed::scenario::Scenario;
 use testbed::sweep::{Caveat, Conclusion, End, ScenarioTotals, Sweep, SweepFinding, Tally};
 
 use super::{SweepReport, finding, notes};
+use crate::properties;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted, one_line, percent, short, span, table};
 use crate::wrap::wrapped;
@@ -23,7 +24,7 @@ const RANGES_MAX: usize = 4;
 pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: OutputStream, term: &Terminal) -> String {
     let sweep = &report.sweep;
     let (summary, total) = (SummaryFormatter { sweep, verbose, out, term }, sweep.total());
-    let head = summary.folded(&summary.totals(&total, &pace(report)));
+    let head = summary.folded(&summary.totals(&total, &pace(report))) + &summary.properties();
     let notes = summary.folded(&(summary.notes() + &summary.known_findings()));
     let ending = summary.ending(report);
     let tail = match sweep.end {
@@ -82,6 +83,17 @@ impl SummaryFormatter<'_> {
         );
         if self.sweep.known > 0 {
             text += &format!("  skipped {}; --fresh repeats them\n", counted(self.sweep.known, "known run"));
+        }
+        text
+    }
+
+    fn properties(&self) -> String {
+        let mut text = String::new();
+        for totals in self.sweep.scenarios.iter().filter(|totals| !totals.properties.is_empty()) {
+            if self.sweep.scenarios.len() > 1 {
+                text += &format!("  properties{}\n", one_line(&self.of_scenario(totals.scenario)));
+            }
+            text += &properties::sum_table(&totals.properties, self.verbose);
         }
         text
     }
@@ -233,6 +245,10 @@ pub(super) fn verdicts(sweep: &Sweep<'_>, scenarios: &[ScenarioTotals<'_>]) -> S
     }
     if missed > 0 {
         text += &format!("; {} not reached", counted(missed, "required situation"));
+    }
+    let missed_properties = scenarios.iter().flat_map(|totals| totals.properties.missed()).count() as u64;
+    if missed_properties > 0 {
+        text += &format!("; {} missed", counted(missed_properties, "property"));
     }
     text
 }

@@ -13,6 +13,7 @@ use super::{Call, Exception, Patience, Reply};
 use crate::abi::Span;
 use crate::descriptor::{Counter, Object};
 use crate::files::{Content, OpenFile, host_errno};
+use crate::observer::Observation;
 use crate::signal::Signal;
 use crate::thread::CALL_NANOS;
 
@@ -183,6 +184,9 @@ impl Call<'_> {
         let Content::Volume(on_volume) = &file.content else { return Ok(len) };
         if len == 0 {
             return Ok(0);
+        }
+        if file.is_sdk_file() {
+            (self.kernel.observer)(Observation::SdkOutput { process: self.thread.process.id, bytes: &bytes });
         }
         // On Linux, `O_APPEND` wins over the offset of `pwrite`.
         let choose =

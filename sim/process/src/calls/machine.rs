@@ -62,7 +62,7 @@ impl Call<'_> {
         let name = |text: &str| std::array::from_fn(|index| text.as_bytes().get(index).copied().unwrap_or(0));
         let names = SystemNames {
             system: name("Linux"),
-            node: name(&self.kernel.node.to_string()),
+            node: name(&self.kernel.files.host_names.of(&self.kernel.node)),
             release: name("6.1.0"),
             version: name("#1"),
             machine: name("x86_64"),

@@ -27,6 +27,7 @@ use self::project::ProjectPath;
 pub use self::project::{HERE, Project};
 pub(crate) use self::volume::{Volume, VolumeFile, WHOLE_FILE};
 use crate::gap::{Feature, Gap};
+use crate::hosts::HostNames;
 use crate::kernel::EPOCH_NANOS;
 use crate::observer::{Observation, Observer};
 use crate::thread::Thread;
@@ -34,10 +35,15 @@ use crate::trace::USER_ID;
 
 /// The folder of the node's disk.
 pub const DATA: &str = "/data";
+/// A folder in memory, for the output of Antithesis's SDKs.
+pub const SDK_FOLDER: &str = "/run/antithesis";
+/// Each write to this file is an [observation](Observation::SdkOutput).
+pub const SDK_FILE: &str = "/run/antithesis/sdk.jsonl";
 
 pub(crate) struct FileTree {
     /// Each with the folder in which it appears.
-    volumes: [(&'static str, Volume); 3],
+    volumes: [(&'static str, Volume); 4],
+    pub(crate) host_names: HostNames,
     observer: Observer,
     pub(crate) project: OnceCell<Project>,
     /// Entries of the host's `/tmp` or `/data` that win over the volume there.
@@ -60,6 +66,13 @@ pub(crate) struct OpenFile {
     pub(crate) path: String,
     pub(crate) position: Cell<u64>,
     pub(crate) content: Content,
+}
+
+impl OpenFile {
+    pub(crate) fn is_sdk_file(&self) -> bool {
+        // Every write asks, so the cheap test comes first.
+        self.path.ends_with("/sdk.jsonl") && normalize(&self.path) == SDK_FILE
+    }
 }
 
 pub(crate) enum Content {
@@ -119,9 +132,15 @@ impl FileTree {
         let disk = node
             .disk()
             .map_or_else(|| Volume::in_memory(3), |fs| Volume::on_disk(3, fs, Rc::clone(observer), mapped));
-        let volumes = [(DATA, disk), ("/tmp", Volume::in_memory(4)), ("/dev/shm", Volume::in_memory(5))];
+        let volumes = [
+            (DATA, disk),
+            ("/tmp", Volume::in_memory(4)),
+            ("/dev/shm", Volume::in_memory(5)),
+            (SDK_FOLDER, Volume::in_memory(6)),
+        ];
         Self {
             volumes,
+            host_names: HostNames::default(),
             observer: Rc::clone(observer),
             project: OnceCell::new(),
             revealed: RefCell::default(),

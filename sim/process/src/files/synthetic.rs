@@ -5,7 +5,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use nix::errno::Errno;
-use program::{Node, ip_of};
+use program::Node;
 
 use super::{Content, DATA, FileTree, host_errno};
 use crate::limits::MEMORY_BYTES;
@@ -63,11 +63,10 @@ pub(super) fn open(path: &str, thread: &Thread, files: &FileTree) -> nix::Result
         }
         "/etc/passwd" => format!("root:x:0:0::/root:/bin/sh\nguest:x:{USER_ID}:{USER_ID}::{DATA}:/bin/sh\n"),
         "/etc/group" => format!("root:x:0:\nguest:x:{USER_ID}:\n"),
-        "/etc/hosts" => {
-            let lines = node.machines().map(|machine| format!("{} {machine}\n", ip_of(machine)));
-            lines.fold("127.0.0.1 localhost\n".to_owned(), |text, line| text + &line)
-        }
-        "/etc/hostname" => format!("{node}\n"),
+        "/etc/hosts" => files.host_names.table(&node),
+        // Without this, glibc returns only the first address of a name (host.conf(5)).
+        "/etc/host.conf" if files.host_names.may_be_shared() => "multi on\n".to_owned(),
+        "/etc/hostname" => format!("{}\n", files.host_names.of(&node)),
         "/etc/nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files\n".to_owned(),
         "/proc/meminfo" => {
             let (total, free) = (MEMORY_BYTES >> 10, MEMORY_BYTES >> 11);

@@ -13,6 +13,7 @@ use checker::Consistency;
 use contract::kv::Op;
 use contract::{ClientId, NodeId, Outcome, Time};
 
+use super::NodeRing;
 use super::final_reads::{FinalRead, FinalReads};
 use crate::history::records::SharedRecords;
 use crate::history::restarts::Visit;
@@ -114,10 +115,9 @@ impl<O: Operation> Agenda<O> {
     pub(super) fn use_every_node(&mut self, spec: &RunSpec, me: ClientId) {
         // The weaker models may hold only for a client that stays with its node.
         let may_move = matches!(spec.consistency(), Consistency::Linearizable | Consistency::StaleBounded(_));
-        let count = usize::from(spec.world.nodes);
-        if may_move && count > 1 {
-            self.nodes = (1..=spec.world.nodes).map(NodeId).collect();
-            self.nodes.rotate_left(me.slot() % count);
+        let nodes = NodeRing::of(spec);
+        if may_move && nodes.all().len() > 1 {
+            self.nodes = nodes.starting_with_that_of(me);
         }
     }
 
@@ -148,7 +148,7 @@ impl<O: Operation> Agenda<O> {
 
     fn next_visit(&mut self, now: Time) -> Option<(WrittenKey, Reason)> {
         if self.visit_reads.is_empty() && !self.nodes.is_empty() && !self.recent_keys.is_empty() {
-            let visit = self.records.borrow_mut().restarts.take_visit(now)?;
+            let visit = self.records.borrow_mut().restarts.take_visit(now, &self.nodes)?;
             self.visit_reads = self.recent_keys.iter().map(|key| (visit, key.clone())).collect();
         }
         self.visit_reads.pop().map(|(visit, key)| (key, Reason::Visit(visit)))

@@ -4,7 +4,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::kv::Op;
-use contract::{ClientId, Time};
+use contract::{ClientId, Outcome, Time};
 use program::Node;
 
 use super::clock::Clock;
@@ -54,7 +54,7 @@ impl<M: Clock> Driver<M> {
         }
         while let Some(step) = agenda.final_step(self.machine.now()) {
             match step {
-                FinalStep::Perform(request) => self.perform(request, agenda, client).await,
+                FinalStep::Perform(request) => _ = self.perform(request, agenda, client).await,
                 FinalStep::Pause(duration) => self.machine.sleep(duration).await,
             }
         }
@@ -94,19 +94,21 @@ impl<M: Clock> Driver<M> {
             match step {
                 FinalStep::Perform(operation) => {
                     let request = Request { operation, arrival: FINAL, node: None, due: None };
-                    self.perform(request, agenda, client).await;
+                    let is_answered = self.perform(request, agenda, client).await;
+                    *self.records.borrow_mut().has_final_answer.get_or_insert(false) |= is_answered;
                 }
                 FinalStep::Pause(duration) => self.machine.sleep(duration).await,
             }
         }
     }
 
+    /// Returns whether the operation was answered.
     async fn perform<O: Recordable, C: Client<O>>(
         &self,
         request: Request<O>,
         agenda: &mut Agenda<O>,
         client: &mut C,
-    ) {
+    ) -> bool {
         let Self { machine, me, records, .. } = self;
         let Request { operation, arrival, node, due } = request;
         if let Some(node) = node {
@@ -127,6 +129,7 @@ impl<M: Clock> Driver<M> {
         let outcome = Failure::outcome(result);
         operation.complete(&mut records.borrow_mut(), machine.now(), *me, entry, outcome.clone());
         agenda.learn(&operation, &outcome, machine.now());
+        matches!(outcome, Outcome::Ok(_))
     }
 }
 

@@ -16,6 +16,7 @@ mod failure;
 mod final_reads;
 pub(crate) mod functions;
 mod recording;
+mod ring;
 #[cfg(feature = "sql-clients")]
 pub mod sql;
 #[cfg(test)]
@@ -30,6 +31,9 @@ pub(crate) use self::agenda::FINAL;
 pub use self::agenda::{Agenda, Request};
 pub(crate) use self::driver::{Driver, needs_overtime};
 pub use self::failure::Failure;
+#[cfg(supervises)]
+pub(crate) use self::recording::Recordable;
+pub(crate) use self::ring::NodeRing;
 use crate::workload::Operation;
 
 /// Carries the operations of one family over one protocol.

@@ -51,9 +51,13 @@ impl Recordable for Call {
 
     fn invoke(&self, records: &mut Records, now: Time, client: ClientId, arrival: u64) {
         records.invoke_call(now, (client, arrival), self.f, [self.key.clone(), self.value.clone()]);
+        if let Some(lease) = self.lease {
+            records.request_lease(now, lease, &self.key, &self.value);
+        }
     }
 
     fn complete(&self, records: &mut Records, now: Time, client: ClientId, (): (), outcome: Outcome<Value>) {
+        records.settle_lease(client, self.lease.is_some(), &self.value, &outcome);
         records.complete_call(now, client, outcome);
     }
 }

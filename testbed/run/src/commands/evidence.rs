@@ -10,12 +10,15 @@ use crate::harness::vacuity::SILENCE;
 use crate::history::records::Records;
 use crate::report::{Ending, FindingKind, Fired, Subjects, Violation};
 use crate::services::deployment::Deployment;
+use crate::services::lifecycle::Phase;
+use crate::services::readiness::undecided;
 use crate::spec::ClientProtocol;
 
 pub(super) struct Evidence {
     pub(super) deployment: Rc<Deployment>,
-    pub(super) nodes: u16,
-    /// `None` if the clients are programs of a test.
+    /// The nodes that clients talk to.
+    pub(super) served: Vec<NodeId>,
+    /// `None` if there are no clients, or they are programs.
     pub(super) protocol: Option<ClientProtocol>,
 }
 
@@ -25,20 +28,38 @@ impl Evidence {
         let lacks_liveness =
             matches!(&ending, Ending::Violation(violation) if violation.kind == FindingKind::Liveness);
         if (is_silent_pass || lacks_liveness)
-            && let Some(node) = (1..=self.nodes).map(NodeId).find(|node| self.deployment.awaits_set_up(*node))
+            && let Some(node) =
+                self.deployment.expander.nodes().find(|node| self.deployment.awaits_set_up(*node))
         {
-            return Ending::Undecided(format!("the set-up of {node} had not ended; lengthen `budget.time`"));
+            let name = self.name(node);
+            return Ending::Undecided(format!("the set-up of {name} had not ended; lengthen `budget.time`"));
         }
         match ending {
             Ending::Violation(violation) => {
                 let violation = self.explain(violation, records, now);
-                self.blame_gaps(&violation, records, fired).unwrap_or(Ending::Violation(violation))
+                match self.blame_gaps(&violation, records, fired) {
+                    Some(ending) => ending,
+                    None if self.was_never_ready(&violation) => undecided(violation),
+                    None => Ending::Violation(violation),
+                }
             }
             Ending::Passed if is_silent_pass => {
                 Ending::Undecided(format!("{SILENCE}: {}", self.reason_for_silence(records)))
             }
             other => other,
         }
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        self.deployment.expander.names.of(node)
+    }
+
+    /// Whether the violation is the stop of a service that could not even start.
+    fn was_never_ready(&self, violation: &Violation) -> bool {
+        let has_been_ready = |node: &NodeId| self.deployment.node(*node).status.has_been_ready;
+        self.deployment.phase() == Phase::StartUp
+            && violation.kind == FindingKind::NodeStopped
+            && !violation.subjects.nodes.iter().any(has_been_ready)
     }
 
     fn explain(&self, mut violation: Violation, records: &Records, now: Time) -> Violation {
@@ -49,13 +70,18 @@ impl Evidence {
                 output.add_last_lines(node.into(), &mut violation);
                 if exit == Exit::Status(0) {
                     violation.evidence.push("A node's command must stay in the foreground.".to_owned());
+                    if self.deployment.expander.commands.replica(node).is_some() {
+                        violation
+                            .evidence
+                            .push("If it is meant to exit, give its service `exits = true`.".to_owned());
+                    }
                 }
             }
             (FindingKind::Liveness, _) => {
                 violation.evidence.push(format!("the last failure: {}", self.reason_for_silence(records)));
                 violation.subjects.output.extend(records.last_failure.clone());
-                for node in (1..=self.nodes).map(NodeId) {
-                    output.add_last_lines(node.into(), &mut violation);
+                for node in &self.served {
+                    output.add_last_lines((*node).into(), &mut violation);
                 }
             }
             _ => {}
@@ -73,7 +99,8 @@ impl Evidence {
             None => records.answered > 0,
         };
         // A node that has served did without the gap, and after a fault its recovery is the likelier cause.
-        if has_answered || fired.iter().any(|fault| fault.action.is_some()) {
+        let has_served = has_answered || self.deployment.node(node).status.has_been_ready;
+        if has_served || fired.iter().any(|fault| fault.action.is_some()) {
             return None;
         }
         let suspects = self.deployment.node(node).gaps.suspects(&violation.subjects.output);
@@ -81,7 +108,7 @@ impl Evidence {
             return None;
         }
         let mut lines = vec![
-            format!("{node} may need what Seedbed does not support: {}", suspects.join(", ")),
+            format!("{} may need what Seedbed does not support: {}", self.name(node), suspects.join(", ")),
             violation.message.clone(),
         ];
         lines.extend_from_slice(&violation.evidence);
@@ -103,12 +130,12 @@ impl Evidence {
             (None, Some(_)) => "every one timed out",
             (None, None) => "every one failed",
         };
-        let addresses =
-            Vec::from_iter(self.deployment.node(NodeId(1)).listening.iter().map(ToString::to_string));
+        let Some(&first) = self.served.first() else { return why.to_owned() };
+        let addresses = Vec::from_iter(self.deployment.node(first).listening.iter().map(ToString::to_string));
         match &addresses[..] {
             [] if uses_pipes => why.to_owned(),
-            [] => format!("{why}; n1 listened on no port"),
-            _ => format!("{why}; n1 listened on {}", addresses.join(" and ")),
+            [] => format!("{why}; {} listened on no port", self.name(first)),
+            _ => format!("{why}; {} listened on {}", self.name(first), addresses.join(" and ")),
         }
     }
 }

@@ -69,16 +69,5 @@ pub fn named_files(spec: &RunSpec) -> BTreeSet<PathBuf> {
 
 /// Each command of a run, with the paths of the host.
 fn host_commands(spec: &RunSpec) -> Vec<Command> {
-    let Some(given) = &spec.system.commands else { return Vec::new() };
-    let expander = Expander::new(spec, given);
-    let on_host = |word: &String| expander.project.host_path(word).display().to_string();
-    let mut commands = Vec::new();
-    for node in (1..=spec.world.nodes).map(NodeId) {
-        let processes = expander.service(node).processes.iter();
-        for text in processes.flat_map(|process| &process.versions).chain(&given.client.command) {
-            let command = expander.command(text, node);
-            commands.push(Command::new(on_host(&command.program), command.arguments.iter().map(on_host)));
-        }
-    }
-    commands
+    spec.system.commands.iter().flat_map(|given| Expander::new(spec, given).host_commands()).collect()
 }

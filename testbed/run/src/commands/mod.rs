@@ -3,8 +3,8 @@
 //! A command is a [program](crate::programs) that owns its node's processes. So faults, workloads, checks and shrinking
 //! are those of any program. A run needs the feature `commands` and x86-64 Linux. Its checks build everywhere.
 //!
-//! This module only joins the parts: the processes of `services/`, the clients of `protocol/`, and the evidence that
-//! both leave.
+//! This module only joins the parts: the processes of `services/`, the clients of `protocol/`, the test of `suite/`, and
+//! the evidence that they leave.
 
 #[cfg(supervises)]
 mod evidence;
@@ -12,16 +12,21 @@ mod evidence;
 mod host;
 #[cfg_attr(not(supervises), path = "unavailable.rs")]
 mod supervised;
+#[cfg(supervises)]
+mod supervisor;
+
+use checker::models::AnyModel;
 
 pub use self::supervised::{
-    HostFacts, check_pattern, examine_host, guest_cpu_time, missing_program, named_files, run, run_with_setup,
+    HostFacts, check_pattern, check_test_folder, examine_host, guest_cpu_time, missing_program, named_files,
+    run, run_with_setup,
 };
 use crate::services::model::Service;
 pub use crate::services::template::{
-    NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, TemplateError, placeholders,
+    NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, TemplateError, Vocabulary, placeholders,
 };
-use crate::spec::CommandSpec;
 pub use crate::spec::protocols::operations;
+use crate::spec::{CommandSpec, ServiceSpec};
 
 /// The [name](crate::spec::SystemSpec::name) of a system of commands.
 pub const SYSTEM_NAME: &str = "command";
@@ -42,20 +47,31 @@ pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
 pub fn check(commands: &CommandSpec, options: &serde_json::Value) -> Result<(), String> {
     UNAVAILABLE.map_or(Ok(()), Err)?;
     let CommandSpec { client, output, .. } = commands;
+    let known = Vocabulary::of_run(options.as_object().into_iter().flat_map(|it| it.keys()), commands);
+    let mut of_requests = known.clone();
+    of_requests.values.extend(REQUEST_PLACEHOLDERS);
+    let mut first_starts = Vec::new();
     for Service { name, processes, .. } in Service::all_of(commands) {
         if processes.iter().any(|process| process.versions.is_empty()) {
             return Err(format!("`{name}` has no command"));
         }
+        first_starts.extend(processes.iter().map(|process| process.command(0, true)));
     }
-    let known = placeholders(options.as_object().into_iter().flat_map(|options| options.keys()));
-    let of_requests = [&known[..], &REQUEST_PLACEHOLDERS].concat();
-    let texts =
-        commands.variables_and_files().flat_map(|(name, text)| [name, text]).chain(client.headers.values());
+    let probes = commands.services.iter().flat_map(|service| [&service.ready, &service.healthy]);
+    let texts = commands.variables_and_files().flat_map(|(name, text)| [name, text]);
+    let texts = texts.chain(client.headers.values()).chain(probes.flat_map(|probe| &probe.path));
     let requests = client.requests.values().flat_map(|request| [&request.request, &request.body]);
-    let parsed = commands.commands().map(|text| Template::parse_command(text, &known));
-    let parsed = parsed.chain(texts.map(|text| Template::parse(text, &known)));
-    let mut parsed = parsed.chain(requests.map(|text| Template::parse(text, &of_requests)));
+    let parsed =
+        commands.commands().chain(&first_starts).map(|text| Template::parse_command_with(text, &known));
+    let parsed = parsed.chain(texts.map(|text| Template::parse_with(text, &known)));
+    let mut parsed = parsed.chain(requests.map(|text| Template::parse_with(text, &of_requests)));
     parsed.try_for_each(|template| template.map(drop).map_err(|error| error.to_string()))?;
-    let patterns = output.leader.iter().chain(&output.follower).chain(&output.fail);
-    patterns.chain(output.sometimes.values()).try_for_each(|pattern| check_pattern(pattern))
+    let model = commands.test.as_ref().and_then(|test| test.history.as_deref());
+    if let Some(name) = model.filter(|name| AnyModel::named(name).is_none()) {
+        return Err(format!("there is no model `{name}`"));
+    }
+    let patterns =
+        output.leader.iter().chain(&output.follower).chain(&output.fail).chain(output.sometimes.values());
+    let awaited = commands.services.iter().flat_map(ServiceSpec::awaited_lines);
+    patterns.chain(awaited).try_for_each(|pattern| check_pattern(pattern))
 }

@@ -1,28 +1,30 @@
 //! A run of commands, from its spec to its result.
 
-use std::cell::RefCell;
-use std::path::PathBuf;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
-use contract::{FailureModel, NodeId};
+use checker::models::AnyModel;
+use contract::FailureModel;
 pub use process::guest_cpu_time;
-use program::Node;
 use serde_json::Value;
-use sim::fault::Fault;
 
 use super::evidence::Evidence;
 pub use super::host::{HostFacts, examine_host, missing_program, named_files};
-use crate::programs::{self, States, Supervisor, Testbed};
+use super::supervisor::ServiceSupervisor;
+use crate::history::models::call_check;
+use crate::programs::{self, States, Testbed};
 use crate::protocol::{self, Protocol};
 use crate::report::limit::{Ask, Unfinished};
-use crate::report::{Ending, GuestReport};
+use crate::report::{Ending, GuestReport, RunWarning};
 use crate::services::deployment::Deployment;
 use crate::services::expansion::Expander;
-use crate::services::node::{self, Console};
+use crate::services::lifecycle::Lifecycle;
 use crate::services::output::OutputLog;
 pub use crate::services::output::check_pattern;
 use crate::services::writes::WriteLedger;
 use crate::spec::CommandSpec;
+use crate::suite::Suite;
+pub use crate::suite::folder::check_test_folder;
 use crate::{Harness, RunContext, RunResult, RunSpec};
 
 /// Carries out a run of commands.
@@ -59,7 +61,7 @@ fn supervise(
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
-    let output = OutputLog::new(&commands.output, context.keep_disks, context.recorder.clone());
+    let output = OutputLog::new(commands, context.keep_disks, context.recorder.clone());
     let cores = context.cores.clone();
     let (extended, more_machines) = protocol::extend_world(spec.clone());
     let mut harness = Harness::new(&extended, context, more_machines, program::who_runs);
@@ -70,25 +72,30 @@ fn supervise(
         world: Rc::downgrade(&world),
         traps: Rc::clone(&harness.traps),
         poll_slack: spec.settings.poll_slack.unwrap_or_default(),
+        has_start_up: spec.has_start_up(),
+        lifecycle: Lifecycle::new(spec.has_start_up()),
         nodes: RefCell::default(),
         output,
         writes: RefCell::new(WriteLedger::new(spec)),
         report: RefCell::default(),
+        has_asserted: Cell::new(false),
         ending: RefCell::default(),
     });
 
-    let client = own_setup.is_none().then_some(&commands.client);
+    let client = (own_setup.is_none() && spec.world.clients > 0).then_some(&commands.client);
     let protocol = client.map(|client| protocol::open(&deployment, spec, client));
     let evidence = Evidence {
         deployment: Rc::clone(&deployment),
-        nodes: spec.world.nodes,
+        served: spec.served_nodes(),
         protocol: client.map(|client| client.speaks),
     };
     harness.review =
         Some(Box::new(move |ending, records, fired, now| evidence.review(ending, records, fired, now)));
     let supervisor = Rc::new(ServiceSupervisor {
         deployment: Rc::clone(&deployment),
+        suite: commands.test.as_ref().map(|test| Rc::new(Suite::new(&deployment, spec, test, &records))),
         console: protocol.clone().and_then(Protocol::console),
+        served: spec.served_nodes(),
         cores,
     });
     let setup = |bed: &mut Testbed| {
@@ -101,15 +108,24 @@ fn supervise(
             setup(bed);
         }
         if let Some(protocol) = &protocol {
-            add_clients(bed, Rc::clone(protocol));
+            add_clients(bed, spec, Rc::clone(protocol));
         }
-        supervisor.add_servers(bed, commands.versions());
+        if let Some(model) = commands.test.as_ref().and_then(|test| AnyModel::named(test.history.as_ref()?)) {
+            // The test's commands record the operations, and the run has no clients.
+            bed.driven_clients(|_| Box::pin(async {}), Some(call_check(spec, model)));
+        }
+        supervisor.add_servers(bed);
     };
     let mut result = programs::run_on(harness, &setup, FailureModel::MINORITY, exceeded)?;
 
     let mut guests = GuestReport { output: deployment.output.take_kept(), ..deployment.report.take() };
     if let Ending::Limit(unfinished) = result.ending {
         guests.unfinished = Some(unfinished);
+    }
+    let has_checks = own_setup.is_some() || protocol.is_some() || commands.test.is_some();
+    let watches_output = deployment.output.has_patterns() || commands.output.converges;
+    if result.ending == Ending::Passed && !has_checks && !watches_output && !deployment.has_asserted.get() {
+        result.warnings.insert(RunWarning::NoChecks);
     }
     if let Some(protocol) = protocol {
         protocol.report(&mut records.borrow_mut(), &mut guests);
@@ -118,61 +134,10 @@ fn supervise(
     Ok(result)
 }
 
-fn add_clients(bed: &mut Testbed, protocol: Rc<dyn Protocol>) {
+fn add_clients(bed: &mut Testbed, spec: &RunSpec, protocol: Rc<dyn Protocol>) {
     if let Some(namer) = protocol.message_namer() {
         bed.name_messages(namer);
     }
-    let check = Rc::clone(&protocol).history_check();
+    let check = Rc::clone(&protocol).history_check(spec);
     bed.driven_clients(move |driver| Rc::clone(&protocol).run_client(driver), check);
-}
-
-/// Presents the services as the programs of the nodes.
-struct ServiceSupervisor {
-    deployment: Rc<Deployment>,
-    console: Option<Rc<dyn Console>>,
-    /// See [`RunContext::cores`].
-    cores: Option<PathBuf>,
-}
-
-impl ServiceSupervisor {
-    fn add_servers(self: &Rc<Self>, bed: &mut Testbed, versions: usize) {
-        let programs = (0..versions).map(|version| {
-            let this = Rc::clone(self);
-            let program = move |node: Node| {
-                node::run(Rc::clone(&this.deployment), NodeId(node.number()), version, this.console.clone())
-            };
-            (format!("version {}", version + 1), program)
-        });
-        bed.supervised(programs, Rc::<Self>::clone(self));
-    }
-}
-
-impl Supervisor for ServiceSupervisor {
-    fn ending(&self) -> Option<Ending> {
-        self.deployment.ending.borrow().clone()
-    }
-
-    fn stopped_on_working_disk(&self, node: NodeId) -> bool {
-        let state = self.deployment.node(node);
-        state.exit.is_some() && !state.has_seen_disk_error
-    }
-
-    fn awaits_set_up(&self, node: NodeId) -> bool {
-        self.deployment.awaits_set_up(node)
-    }
-
-    fn before_down(&self, node: NodeId) {
-        self.deployment.before_down(node);
-    }
-
-    fn after_down(&self, node: NodeId, fault: &Fault) {
-        let lost_power = !matches!(fault, Fault::Kill(_));
-        self.deployment.after_down(node, lost_power);
-    }
-
-    fn close(&self) {
-        if let Some(folder) = &self.cores {
-            self.deployment.write_cores(folder);
-        }
-    }
 }

@@ -2,7 +2,7 @@
 //! they are read, so nothing here has work to do.
 
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use super::UNAVAILABLE;
 use crate::programs::Testbed;
@@ -37,6 +37,14 @@ pub fn guest_cpu_time() -> std::time::Duration {
 /// # Errors
 /// None.
 pub fn check_pattern(_: &str) -> Result<(), String> {
+    Ok(())
+}
+
+/// Accepts every folder.
+///
+/// # Errors
+/// None.
+pub fn check_test_folder(_: &Path) -> Result<(), String> {
     Ok(())
 }
 

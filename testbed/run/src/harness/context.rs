@@ -13,7 +13,7 @@ use timeline::Recorder;
 use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
-use crate::report::{Ending, GuestReport, NodeAnswers, Report, RunWarning};
+use crate::report::{Ending, Fired, GuestReport, NodeAnswers, Report, RunWarning};
 use crate::watch::coverage::Coverage;
 
 /// Takes the lines of a trace.
@@ -83,9 +83,21 @@ pub struct RunResult {
     pub warnings: BTreeSet<RunWarning>,
     /// When the history broke its model, if that was found only after the run. Later events are no cause.
     pub violated_at: Option<Time>,
+    /// The end of the [start-up](crate::RunSpec::has_start_up). The times of the spec count from here.
+    pub load_start: Time,
 }
 
 impl RunResult {
+    /// A time of this run as a time of its spec.
+    pub fn spec_time(&self, at: Time) -> Time {
+        Time::ZERO + at.since(self.load_start)
+    }
+
+    /// The faults that fired, at the times of the spec. Further runs can be planned from those.
+    pub fn fired_in_spec_time(&self) -> Vec<Fired> {
+        self.report.fired.iter().map(|it| Fired { at: self.spec_time(it.at), ..it.clone() }).collect()
+    }
+
     /// Adds lines to the evidence of the run's violation, if it has one.
     pub fn add_evidence(&mut self, lines: Vec<String>) {
         if let Ending::Violation(violation) = &mut self.ending {

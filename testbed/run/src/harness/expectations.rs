@@ -18,13 +18,12 @@ pub(crate) struct MetricSnapshots {
 
 impl MetricSnapshots {
     /// Schedules a wake-up at each bound, except the start and the end of the run.
-    pub(crate) fn schedule(spec: &RunSpec, system: &impl FaultTarget) -> Self {
+    pub(crate) fn schedule(spec: &RunSpec, system: &impl FaultTarget) {
         let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);
         let within: BTreeSet<Time> = bounds.filter(|at| *at > Time::ZERO && *at < spec.until).collect();
         for at in within {
             system.wake_at(at, Wake::Measure);
         }
-        Self::default()
     }
 
     pub(crate) fn measure(&mut self, sample: Sample) {

@@ -3,6 +3,7 @@
 pub(crate) mod context;
 mod expectations;
 mod liveness;
+mod phases;
 pub(crate) mod recording;
 pub(crate) mod system;
 pub(crate) mod vacuity;
@@ -25,7 +26,6 @@ use self::expectations::MetricSnapshots;
 use self::system::SystemUnderTest;
 use crate::client::{FINAL, needs_overtime};
 use crate::history::judge::HistoryCheck;
-use crate::history::progress::OperationProgress;
 use crate::history::records::{Records, SharedRecords};
 use crate::measure::Sample;
 use crate::measure::counts::Operations;
@@ -134,9 +134,6 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         }
         observe::begin(&recorder, &world, running);
         let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, &recorder)));
-        let deadline = spec.recovery.within.map(|within| spec.quiet_from + within);
-        records.borrow_mut().progress =
-            deadline.map(|deadline| OperationProgress::new(spec.quiet_from, deadline));
         let (judge, alarms) = (HistoryCheck::new(spec, keep_history), SharedAlarms::default());
         Self {
             spec: Rc::new(spec.clone()),
@@ -229,13 +226,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
         let feeds = SystemFeeds { alarms, traps, steps: Rc::clone(&self.steps), lock_holders };
         let mut nemesis = Nemesis::of_spec(&self.spec, model, drift_bound, feeds, recorder, &system);
-        let mut expectations = MetricSnapshots::schedule(&self.spec, &system);
-        let clock = self.world.clone();
-        self.coverage.set_clock(Some(Box::new(move || (clock.now(), clock.stats().events))));
+        let mut expectations = MetricSnapshots::default();
         let mut last_verdict = None;
         let end = panics::catch(|| {
             let _watched = (!self.has_own_watchdog).then(|| self.start_watchdog());
-            let end = self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded);
+            let end = self.start(&mut system, &mut nemesis, exceeded);
+            let end = end.or_else(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
             last_verdict = end.is_none().then(|| system.last_verdict()).flatten().map(Ending::from);
             end
         });
@@ -283,14 +279,19 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         expectations: &mut MetricSnapshots,
         exceeded: &mut Ask<'_>,
     ) -> Option<EarlyStopReason> {
-        let Self { spec, world, records, recorder, coverage, judge, warm, loaded, reached, .. } = self;
-        let (spec, world, records): (&RunSpec, &World<M>, &RefCell<Records>) = (spec, world, records);
-        system.start();
+        let world = &self.world.clone();
+        let records = &*Rc::clone(&self.records);
         system.on_faults_changed(nemesis);
-        let interest = coverage.interest();
-        let (mut events, measured_from) = (0, spec.measured_from());
-        let mut until = spec.until.min(liveness::earliest_end(spec));
+        let interest = self.coverage.interest();
+        let measured_from = self.spec.measured_from();
+        let mut events = 0;
+        let mut until = self.spec.until.min(liveness::earliest_end(&self.spec));
         loop {
+            if system.has_load_ended() && world.now() < self.spec.until {
+                self.end_load_early(system, nemesis);
+                until = world.now();
+            }
+            let spec = &*self.spec;
             let Some(event) = system.next_event(world, until) else {
                 if until < spec.until {
                     let records = &records.borrow();
@@ -305,11 +306,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                     until = spec.until.min(until + RECOVERY_STEP);
                     continue;
                 }
+                system.end_load();
                 let repairs = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until);
                 let goes_on = needs_overtime(spec, &records.borrow(), until) || system.needs_overtime(until);
                 until = repairs.or_else(|| goes_on.then(|| until + OVERTIME_STEP))?;
-                if repairs.is_none() && loaded.is_none() {
-                    *loaded =
+                if repairs.is_none() && self.loaded.is_none() {
+                    self.loaded =
                         Some(Sample { at: spec.until, ..sample(spec, world, &records.borrow(), system) });
                     // The answers and the time of the read-back must not help a cluster that recovers too late.
                     if spec.has_overtime_for_read_back()
@@ -322,9 +324,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 continue;
             };
             // A wake-up of its own would be an event, and so change the digest.
-            if warm.is_none() && world.now() >= measured_from {
+            if self.warm.is_none() && world.now() >= measured_from {
                 let is_whole = measured_from == Time::ZERO;
-                *warm = Some(if is_whole {
+                self.warm = Some(if is_whole {
                     Sample::default()
                 } else {
                     sample(spec, world, &records.borrow(), system)
@@ -353,26 +355,20 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             if let Some(ending) = system.ending() {
                 return Some(EarlyStopReason::Ending(ending));
             }
-            let found = self.activity.unwatched(|| judge.check_new_events(&mut records.borrow_mut()));
-            if let Some(violation) = found {
+            let found = self.activity.unwatched(|| self.judge.check_new_events(&mut records.borrow_mut()));
+            if let Some(violation) = found.or_else(|| self.unexplained_stop(nemesis)) {
                 return Some(violation.into());
-            }
-            if let Some((node, stop)) = nemesis.unexplained() {
-                observe::prompt(recorder, world.now(), *node, || "stops by itself".to_owned());
-                let message = format!("{node} stopped by itself: {}", stop.why);
-                return Some(Violation::new("node-stopped", message).with_nodes([*node]).into());
             }
             events += 1;
             if limit::is_due(events) || system.has_slow_events() {
-                reached.set(world.now());
+                self.reached.set(world.now());
                 if let Some(limit) = exceeded() {
                     return Some(EarlyStopReason::Limit(limit));
                 }
             }
-            if limit::is_due(events)
-                && interest.as_ref().is_some_and(|interest| interest.within.contains(&world.now()))
-            {
-                coverage.count_measures(&sample(spec, world, &records.borrow(), system));
+            let spec_time = || Time::ZERO + world.now().since(spec.load_start);
+            if limit::is_due(events) && interest.as_ref().is_some_and(|it| it.within.contains(&spec_time())) {
+                self.coverage.count_measures(&sample(spec, world, &records.borrow(), system));
             }
             if interest
                 .as_ref()
@@ -467,6 +463,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let history = std::mem::take(&mut records.history);
         let invoked = invoked_arrivals(&spec, std::mem::take(&mut records.invoked));
         let violated_at = records.violated_at;
+        let load_start = spec.load_start;
         let log = std::mem::take(&mut records.timings);
         let until = loaded.unwrap_or(last);
         let measurements =
@@ -484,6 +481,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             answers: records.answers.rows(),
             warnings,
             violated_at,
+            load_start,
         })
     }
 }
@@ -516,8 +514,12 @@ fn observe_restarts<M: Clone + Hash + WireSize>(spec: &RunSpec, world: &World<M>
     records.restarts.observe(world.now(), stats.crashes + stats.kills, down.collect());
 }
 
-/// The arrivals of the operations, each once. A read-back shares the arrival of its write, or has none.
+/// The arrivals of the operations, each once. A read-back shares the arrival of its write, or has none. The operations
+/// of a test's own history have none.
 fn invoked_arrivals(spec: &RunSpec, mut invoked: Vec<(ClientId, u64)>) -> Vec<(ClientId, u64)> {
+    if spec.has_start_up() && spec.world.clients == 0 {
+        return Vec::new();
+    }
     if spec.read_back.after_restarts || spec.read_back.at_end {
         let mut seen = BTreeSet::new();
         invoked.retain(|&(client, number)| number != FINAL && seen.insert((client, number)));

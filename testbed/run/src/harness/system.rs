@@ -1,6 +1,7 @@
 //! The interface between a run and the system that it tests.
 
 use std::hash::Hash;
+use std::rc::Rc;
 
 use contract::{FailureModel, NodeId, OpId, Time, WireSize};
 use sim::fault::Fault;
@@ -11,6 +12,7 @@ use crate::measure::Sample;
 use crate::nemesis::{FaultTarget, Nemesis};
 use crate::report::panics::Caught;
 use crate::report::{Ending, Finding, Fired, Verdict, Violation};
+use crate::spec::RunSpec;
 
 /// The nodes and clients of a run.
 ///
@@ -28,8 +30,25 @@ pub trait SystemUnderTest: FaultTarget {
         None
     }
 
-    /// Starts all nodes and clients.
+    /// Starts all nodes and clients. With a [start-up](RunSpec::has_start_up), the clients wait for the load.
     fn start(&mut self);
+
+    /// Whether the start-up is over. It is polled after every event of the start-up.
+    fn is_ready_for_load(&self) -> bool {
+        true
+    }
+
+    /// Starts the load after a start-up. The times of this spec count from the start of the run.
+    fn begin_load(&mut self, _spec: &Rc<RunSpec>) {}
+
+    /// Whether the load has ended by itself. The faults then heal at once.
+    #[inline]
+    fn has_load_ended(&self) -> bool {
+        false
+    }
+
+    /// Called when the load is over, and again during the overtime.
+    fn end_load(&mut self) {}
 
     /// Returns the next event up to `until`. A system with an executor of its own runs that executor here.
     #[inline(always)]

@@ -25,6 +25,7 @@ pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Op
         return Some(with_cause(&what, records.last_failure.as_deref()));
     }
     let silent = records.answers.silent_nodes().into_iter().find(|node| !damaged.contains(node))?;
+    let silent = spec.node_names().of(silent);
     spec.all_nodes_serve.then(|| format!("{silent} never answered, but `check.all-nodes-serve` is set"))
 }
 

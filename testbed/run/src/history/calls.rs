@@ -22,7 +22,7 @@ pub(super) struct CallHistory {
 }
 
 impl CallHistory {
-    fn add(&mut self, now: Time, client: ClientId, kind: Kind, f: &str, [key, value]: [Value; 2]) {
+    pub(super) fn add(&mut self, now: Time, client: ClientId, kind: Kind, f: &str, [key, value]: [Value; 2]) {
         self.events += 1;
         let record = Record {
             line: self.events,
@@ -59,6 +59,7 @@ impl Records {
 
     /// Records the end of a client's open operation, if it has one.
     pub(crate) fn complete_call(&mut self, now: Time, client: ClientId, outcome: Outcome<Value>) {
+        self.expire_leases(now);
         let Some((since, has_value)) = self.calls.open.remove(&client) else { return };
         self.count_outcome(now, client, since, &outcome);
         observe::complete(&self.recorder(), now, client, &outcome, |answer| {

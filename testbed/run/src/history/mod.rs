@@ -3,6 +3,7 @@
 mod calls;
 mod contested;
 pub(crate) mod judge;
+pub(crate) mod leases;
 pub(crate) mod live_keys;
 pub(crate) mod lock_holders;
 pub(crate) mod models;

@@ -7,8 +7,9 @@ use checker::rules::Flaw;
 use checker::{Budget, Consistency};
 use timeline::{Blame, Recorder};
 
-use crate::history::judge::{anomaly_finding, violation_finding};
+use crate::history::judge::{HistoryCheckFn, anomaly_finding, violation_finding};
 use crate::report::Ending;
+use crate::spec::RunSpec;
 use crate::text::shown;
 
 /// A verdict, with the checker's own account of a violation.
@@ -36,6 +37,28 @@ pub(crate) fn judge_recording(
     };
     judged.unwrap_or_else(|error| {
         inconclusive(format!("the history does not fit the model {}: {error}", model.name()))
+    })
+}
+
+/// The check of a run's calls, by a model and the spec's `check.history`.
+pub(crate) fn call_check(spec: &RunSpec, model: AnyModel) -> HistoryCheckFn {
+    let consistency = spec.consistency();
+    let level = IsolationLevel::named(&spec.checks.history);
+    Box::new(move |budget, records, _| {
+        let recording = records.take_calls(model);
+        let (ending, _) =
+            judge_recording(&recording, (model, consistency, level.as_slice()), budget, &records.recorder());
+        let doubt = match records.has_final_answer {
+            _ if ending != Ending::Passed => return Ok(ending),
+            _ if recording.records().is_empty() && records.started_clients == 0 => {
+                "the test printed no event of a history"
+            }
+            _ if records.answered == 0 && !recording.records().is_empty() => "no operation was answered",
+            Some(false) => "the final read was not answered",
+            _ => return Ok(ending),
+        };
+        let cause = records.last_failure.as_ref().map_or(String::new(), |reason| format!(": {reason}"));
+        Ok(Ending::Undecided(format!("{doubt}{cause}")))
     })
 }
 

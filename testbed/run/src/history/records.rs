@@ -15,6 +15,7 @@ use send_wrapper::SendWrapper;
 use timeline::Recorder;
 
 use super::calls::CallHistory;
+use super::leases::OpenLease;
 use super::live_keys::LiveKeys;
 use super::restarts::Restarts;
 use super::written::Written;
@@ -37,6 +38,7 @@ pub struct Records {
     /// Invocations and returns of operations.
     pub history: History<Op, Ret>,
     pub(super) calls: CallHistory,
+    pub(super) leases: Vec<OpenLease>,
     /// Transactions that have ended.
     pub(crate) transactions: TransactionHistory,
     /// The start time and the possible writes of each open transaction.
@@ -93,6 +95,8 @@ pub struct Records {
     pub(crate) started_clients: u16,
     /// Those that have made their final reads.
     pub(crate) finished_clients: u16,
+    /// Whether a workload's own final reads got an answer. `None` if it has made none.
+    pub(crate) has_final_answer: Option<bool>,
     /// The return of the operation that failed the check of the whole history.
     pub(crate) violated_at: Option<Time>,
     /// Gets the operations too, if the run records a timeline. The wrappers keep the released type `Send`, `Sync` and
@@ -163,6 +167,7 @@ impl Records {
         Self {
             history: History::default(),
             calls: CallHistory::default(),
+            leases: Vec::new(),
             transactions: TransactionHistory::default(),
             open: BTreeMap::new(),
             latency: Histogram::new(3).expect("a histogram should support three significant digits"),
@@ -193,6 +198,7 @@ impl Records {
             live_keys: BTreeMap::new(),
             started_clients: 0,
             finished_clients: 0,
+            has_final_answer: None,
             violated_at: None,
             recorder: recorder.with(|_| AssertUnwindSafe(SendWrapper::new(recorder.clone()))),
         }

@@ -43,8 +43,9 @@ impl Restarts {
         self.down = down;
     }
 
-    pub(crate) fn take_visit(&mut self, now: Time) -> Option<Visit> {
-        let node = self.visits.values().find(|visit| visit.due <= now)?.node;
+    /// A visit to one of these nodes that is due.
+    pub(crate) fn take_visit(&mut self, now: Time, nodes: &[NodeId]) -> Option<Visit> {
+        let node = self.visits.values().find(|visit| visit.due <= now && nodes.contains(&visit.node))?.node;
         self.visits.remove(&node)
     }
 

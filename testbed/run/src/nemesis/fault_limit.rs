@@ -34,7 +34,7 @@ pub(super) struct FaultLimiter {
     model: FailureModel,
     /// The allowed clock drift, in parts per million. `None` if the protocol does not depend on clocks.
     drift_bound: Option<u32>,
-    /// Every membership that may be in force: the first one, and all that were asked for.
+    /// Every membership that may be in force: the first of each group, and all that were asked for.
     memberships: Vec<Membership>,
     /// Nodes whose disk may have lost durable data.
     damaged: BTreeSet<NodeId>,
@@ -58,12 +58,13 @@ pub(super) enum FaultRefusalReason {
 }
 
 impl FaultLimiter {
-    pub(super) fn new(limits: Limits, model: FailureModel, founders: Membership) -> Self {
+    /// Each of the `groups` must survive on its own.
+    pub(super) fn new(limits: Limits, model: FailureModel, groups: Vec<Membership>) -> Self {
         Self {
             limits,
             model,
             drift_bound: None,
-            memberships: vec![founders],
+            memberships: groups,
             damaged: BTreeSet::new(),
             silently_damaged: BTreeSet::new(),
             detects_lost_files: false,
@@ -221,8 +222,8 @@ mod tests {
         nodes.iter().copied().map(NodeId).collect()
     }
 
-    fn founders(nodes: u16) -> Membership {
-        Membership::of((1..=nodes).map(NodeId))
+    fn founders(nodes: u16) -> Vec<Membership> {
+        vec![Membership::of((1..=nodes).map(NodeId))]
     }
 
     #[test]
@@ -260,8 +261,8 @@ mod tests {
 
     #[test]
     fn limiter_refuses_to_wipe_the_only_voter_that_stores_data() {
-        let group = Membership { witnesses: set(&[2, 3]), ..founders(3) };
-        let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, group);
+        let group = Membership { witnesses: set(&[2, 3]), ..founders(3).remove(0) };
+        let mut limiter = FaultLimiter::new(Limits::Survivable, RAFT, vec![group]);
         assert!(!strike(&mut limiter, Kind::Wipe, 1));
         assert!(strike(&mut limiter, Kind::Wipe, 2));
     }

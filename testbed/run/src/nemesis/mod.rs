@@ -12,7 +12,8 @@
 //! 2. `plan/target.rs` resolves targets to nodes. Random targets of timed faults are drawn with the spec. Roles such as
 //!    `@leader` are resolved when the fault strikes. `clients.rs` resolves the clients among the targets.
 //! 3. `fault_limit.rs` withholds faults that exceed what the protocol declares to survive.
-//! 4. `strike.rs` turns the action into faults of the world.
+//! 4. `execution.rs` carries the action out. `strike.rs` turns most into faults of the world, and `stops.rs` follows
+//!    graceful stops.
 //!
 //! The trace and the report record each fired fault with its time, targets and cause, so it can be planned again. Every
 //! draw is keyed by (fault, number of chances so far), so one fault does not shift another's draws. Fault points in
@@ -25,9 +26,11 @@
 //! corruption that no disk fault explains is a finding.
 
 mod clients;
+mod execution;
 mod fault_limit;
 mod requests;
 mod steps;
+mod stops;
 mod strike;
 mod target;
 mod timed;
@@ -38,7 +41,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::{ClientId, Control, FailureModel, Membership, NodeId, Time};
+use contract::{FailureModel, Membership, NodeId, Time};
 use rand::Rng;
 use rand::seq::SliceRandom;
 use rand_chacha::ChaCha8Rng;
@@ -46,18 +49,19 @@ use sim::config::Links;
 use sim::fault::{self, Fault};
 use sim::rng::{Keys, Purpose};
 use sim::{Blocking, Injected};
-use timeline::Recorder;
+use timeline::{NodeNames, Recorder};
 
 use crate::observe;
 use crate::report::{Extent, Fired};
 use crate::spec::plan::{
-    Action, Branch, Cast, Cause, Core, Draw, Event, Kind, Length, Limits, PlannedFault, Predicate, Roles,
-    Scope, Target, Targets, Trigger,
+    Action, Branch, Cast, Cause, Core, Draw, Event, Kind, Limits, PlannedFault, Predicate, Roles, Scope,
+    Target, Targets, Trigger,
 };
-use crate::spec::{RunSpec, ScheduleEntry};
+use crate::spec::{Exposure, RunSpec, ScheduleEntry};
 use clients::{ClientResolver, LockHolderQuery};
-use fault_limit::{FaultLimiter, FaultRefusalReason};
+use fault_limit::FaultLimiter;
 pub(crate) use steps::{AppliedEntry, StepTraps};
+use stops::GracefulStops;
 pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
 pub(crate) use traps::CallTraps;
 
@@ -81,13 +85,17 @@ pub struct Nemesis {
     schedule: Vec<ScheduleEntry>,
     conditions: Vec<Predicate>,
     nodes: u16,
+    names: NodeNames,
     zones: Vec<Vec<NodeId>>,
+    exposure: Exposure,
     clients: ClientResolver,
     keys: Keys,
     /// The time of the last branch.
     branched_at: Time,
     quiet_from: Time,
     quiet: bool,
+    /// Whether the load has ended before its time. The faults that are still planned then lapse.
+    has_ended_early: bool,
     core: Core,
     in_force: BTreeMap<u32, Vec<ActiveFault>>,
     begun: u32,
@@ -99,6 +107,7 @@ pub struct Nemesis {
     /// Per condition and node: how often it was reached.
     reached: BTreeMap<(usize, NodeId), u32>,
     reboots: u64,
+    stops: GracefulStops,
     /// When a node last stopped by itself.
     pub(crate) last_stop: Time,
     limiter: FaultLimiter,
@@ -117,8 +126,8 @@ pub(crate) struct SystemFeeds {
 }
 
 impl Nemesis {
-    /// Creates the nemesis of a run, given the system's failure model and clock drift bound. Schedules a wake-up for
-    /// each timed entry.
+    /// Creates the nemesis of a run, given the system's failure model and clock drift bound. It fires nothing until it
+    /// [begins](Self::begin).
     pub(crate) fn of_spec(
         spec: &RunSpec,
         model: FailureModel,
@@ -127,29 +136,23 @@ impl Nemesis {
         recorder: Recorder,
         system: &dyn FaultTarget,
     ) -> Self {
-        let mut schedule = spec.schedule.clone();
-        // The nemesis does not inject `Chance` faults. `FaultPoints` fires them, at hooks in the code under test (like
-        // FoundationDB's BUGGIFY).
-        schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != Kind::Chance));
-        for entry in &schedule {
-            if let Some(time) = entry.time() {
-                system.wake_at(time, Wake::Fault(entry.id()));
-            }
-        }
-        system.wake_at(spec.quiet_from, Wake::Quiet);
-        let mut limiter = FaultLimiter::new(spec.limits, model, spec.founders()).with_clocks(drift_bound);
+        let mut limiter =
+            FaultLimiter::new(spec.limits, model, spec.replica_groups()).with_clocks(drift_bound);
         limiter.detects_lost_files = system.detects_lost_files();
         limiter.replaced = spec.placement.map(|_| 0);
         Self {
-            schedule,
+            schedule: Vec::new(),
             conditions: spec.conditions(),
             nodes: spec.world.nodes,
+            names: spec.node_names(),
             zones: spec.zones.clone(),
+            exposure: Exposure::of(spec),
             clients: ClientResolver::new(spec, lock_holders),
             keys: Keys::new(spec.seed),
-            branched_at: spec.branches().next_back().map_or(Time::ZERO, |branch| branch.at),
-            quiet_from: spec.quiet_from,
+            branched_at: Time::ZERO,
+            quiet_from: Time::FAR,
             quiet: false,
+            has_ended_early: false,
             core: spec.checks.liveness.map_or(Core::All, |liveness| liveness.core),
             in_force: BTreeMap::new(),
             begun: 0,
@@ -159,6 +162,7 @@ impl Nemesis {
             chances: BTreeMap::new(),
             reached: BTreeMap::new(),
             reboots: 0,
+            stops: GracefulStops::default(),
             last_stop: Time::ZERO,
             limiter,
             limits: spec.limits,
@@ -166,6 +170,29 @@ impl Nemesis {
             unexplained: None,
             recorder,
         }
+    }
+
+    /// Takes the faults of a load that starts now, and schedules a wake-up for each timed entry.
+    pub(crate) fn begin(&mut self, spec: &RunSpec, system: &dyn FaultTarget) {
+        self.schedule.clone_from(&spec.schedule);
+        // The nemesis does not inject `Chance` faults. `FaultPoints` fires them, at hooks in the code under test (like
+        // FoundationDB's BUGGIFY).
+        self.schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != Kind::Chance));
+        for entry in &self.schedule {
+            if let Some(time) = entry.time() {
+                system.wake_at(time, Wake::Fault(entry.id()));
+            }
+        }
+        system.wake_at(spec.quiet_from, Wake::Quiet);
+        self.quiet_from = spec.quiet_from;
+        self.branched_at = spec.branches().next_back().map_or(Time::ZERO, |branch| branch.at);
+    }
+
+    /// Heals all faults, and fires no more.
+    pub(crate) fn end_early(&mut self, system: &mut dyn FaultTarget) {
+        self.has_ended_early = true;
+        self.quiet_from = system.now();
+        self.end(system);
     }
 
     /// The faults fired so far, in order.
@@ -207,6 +234,7 @@ impl Nemesis {
 
     fn wake(&mut self, wake: Wake, system: &mut dyn FaultTarget) {
         match wake {
+            Wake::Fault(_) | Wake::Quiet if self.has_ended_early => {}
             Wake::Fault(id) => self.on_due(id, system),
             Wake::End(number) => {
                 for ActiveFault { fault, injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
@@ -217,6 +245,7 @@ impl Nemesis {
             Wake::Alarm => {
                 self.on_stopped(system);
                 self.on_reached(system);
+                self.continue_roll(system);
             }
             Wake::Quiet => self.end(system),
             Wake::Measure => unreachable!("Wake::Measure is handled by the harness, not the nemesis"),
@@ -286,6 +315,10 @@ impl Nemesis {
                 continue;
             }
             let Some(stop) = system.stop(node) else { continue };
+            if system.is_stopping(node) {
+                self.finish_stop(node, system);
+                continue;
+            }
             if !self.limiter.explains(node, stop.corrupt) {
                 self.unexplained.get_or_insert((node, stop));
                 return;
@@ -366,7 +399,7 @@ impl Nemesis {
         mut draws: ChaCha8Rng,
         system: &mut dyn FaultTarget,
     ) {
-        let action = self.resolve(&fault.action, cause.map(|cause| cause.node), &mut draws, system);
+        let action = self.resolve(fault, cause.map(|cause| cause.node), &mut draws, system);
         let because = cause.map_or_else(|| format!("at {}", system.now()), Cause::to_string);
         self.execute(fault, action, (because, cause), system);
     }
@@ -374,13 +407,15 @@ impl Nemesis {
     fn execute(
         &mut self,
         fault: &PlannedFault,
-        action: Action,
+        mut action: Action,
         why: Reason<'_>,
         system: &mut dyn FaultTarget,
     ) {
         let clients = self.clients.resolve(fault, &self.keys, system.now());
-        let (what, action) = self.strike(action, &clients, system);
-        self.report(fault.name.clone(), why, what, action, system);
+        match self.strike(&fault.name, &mut action, &clients, system) {
+            Ok(what) => self.report(fault.name.clone(), why, what, Some(action), system),
+            Err(what) => self.report(fault.name.clone(), why, what, None, system),
+        }
     }
 
     /// Continues the run with a branch's seed.
@@ -408,23 +443,33 @@ impl Nemesis {
     ) {
         let at = system.now();
         system.note(&format!("nemesis {name} ({because}): {what}"));
-        self.fired.push(Fired { at, name, because, what, action, cause: cause.cloned() });
+        let because = self.names.reword(&because);
+        self.fired.push(Fired {
+            at,
+            name,
+            because,
+            what: self.names.reword(&what),
+            action,
+            cause: cause.cloned(),
+        });
     }
 
     /// The action with roles resolved and everything drawn.
     fn resolve(
         &self,
-        action: &Action,
+        fault: &PlannedFault,
         subject: Option<NodeId>,
         draws: &mut ChaCha8Rng,
         system: &dyn FaultTarget,
     ) -> Action {
-        let mut action = action.drawn(draws);
+        let mut action = fault.action.drawn(draws);
         if let Some(Draw::Fixed(lasts)) = &mut action.lasts {
             *lasts = (*lasts).min(self.quiet_from.since(system.now()));
         }
-        let all_links =
-            action.kind.info().scope == Scope::Links && action.aim == Targets::Nodes(vec![Target::Rest]);
+        let candidates = self.exposure.candidates(&fault.name, action.kind);
+        let all_links = action.kind.info().scope == Scope::Links
+            && action.aim == Targets::Nodes(vec![Target::Rest])
+            && candidates.len() == usize::from(self.nodes);
         if !all_links {
             let now = Roles {
                 leader: system.leader(),
@@ -432,113 +477,9 @@ impl Nemesis {
                 subject,
             };
             let cast = Cast { nodes: self.nodes, zones: &self.zones, now: Some(&now) };
-            action.aim = action.aim.resolved(cast, draws);
+            action.aim = action.aim.resolved_among(&candidates, cast, draws);
         }
         action
-    }
-
-    /// Executes a resolved action. Returns its effect as text and as data.
-    fn strike(
-        &mut self,
-        mut action: Action,
-        clients: &[Vec<ClientId>],
-        system: &mut dyn FaultTarget,
-    ) -> (String, Option<Action>) {
-        let goes_down = action.kind.info().length == Length::Restart;
-        let mut stateless = self.stateless(system);
-        let (mut skip_reason, mut versions) = (None, Vec::new());
-        if !self.limiter.admits_clock(&action) {
-            return ("withheld: promises rest on clocks".to_owned(), None);
-        }
-        self.limiter.note_repairs(|damaged| system.has_replaced(damaged));
-        if let Targets::Nodes(targets) = &mut action.aim {
-            targets.retain(|target| {
-                let Target::Node(node) = *target else { return true };
-                if goes_down && !system.is_up(node) {
-                    skip_reason = Some(format!("nothing: {node} is down already"));
-                    return false;
-                }
-                if system.is_loading_log(node, action.kind)
-                    && !self.limiter.admits_while_loading(action.kind, &action.settings)
-                {
-                    skip_reason = Some(format!("withheld: {node} is reading its log"));
-                    return false;
-                }
-                match self.limiter.admits(action.kind, &action.settings, node, &stateless) {
-                    Ok(()) => {
-                        if action.kind == Kind::Upgrade {
-                            let Some(version) = system.upgrade(node) else {
-                                skip_reason = Some("nothing: there is no other version".to_owned());
-                                return false;
-                            };
-                            versions.push(format!("{node} comes back as {version}"));
-                        }
-                        if action.kind.may_stop(&action.settings) {
-                            stateless.insert(node);
-                        }
-                        return true;
-                    }
-                    Err(FaultRefusalReason::Disk) => {
-                        skip_reason = Some(format!("withheld: it would take the disk of {node} too"));
-                    }
-                    Err(FaultRefusalReason::Memory) => {
-                        skip_reason = Some(format!("withheld: it could take the memory of {node} too"));
-                    }
-                }
-                false
-            });
-        }
-        if action.kind.is_request() {
-            return self.request(action, system);
-        }
-        let faults = strike::faults(&action, clients);
-        if faults.is_empty() {
-            let target = if clients.is_empty() { "node" } else { "client" };
-            return (skip_reason.unwrap_or_else(|| format!("nothing: there is no such {target} now")), None);
-        }
-        let mut texts = Vec::new();
-        let mut in_force = Vec::new();
-        for (fault, node) in faults {
-            let (injected, more) = system.inject(&fault);
-            texts.push(more.map_or_else(|| fault.to_string(), |more| format!("{fault}, {more}")));
-            in_force.push(ActiveFault { kind: action.kind, fault, node, injected });
-        }
-        texts.extend(versions);
-        let mut what = texts.join("; ");
-        if let Some(Draw::Fixed(lasts)) = &action.lasts {
-            let until = system.now() + *lasts;
-            what = format!("{what}; until {until}");
-            self.in_force.insert(self.begun, in_force);
-            system.wake_at(until, Wake::End(self.begun));
-            self.begun += 1;
-        }
-        (what, Some(action))
-    }
-
-    /// Sends an operator's request. Returns a description, and the action if it was sent.
-    fn request(&mut self, action: Action, system: &mut dyn FaultTarget) -> (String, Option<Action>) {
-        let Some(leader) =
-            system.leader().or_else(|| (1..=self.nodes).map(NodeId).find(|n| system.is_up(*n)))
-        else {
-            return ("nothing: there is nobody to ask".to_owned(), None);
-        };
-        let stateless = self.stateless(system);
-        let requests = requests::requests(&action, leader, &system.membership());
-        if requests.is_empty() {
-            return ("nothing: there is no such node now".to_owned(), None);
-        }
-        let mut texts = Vec::new();
-        for (node, control) in requests {
-            if let Control::Reconfigure { to } = &control
-                && !self.limiter.admits_memberships(&system.steps(node, to), &stateless)
-            {
-                return (format!("withheld: too many of {to} may have lost something"), None);
-            }
-            texts.push(format!("asks {node} to {control}"));
-            observe::prompt(&self.recorder, system.now(), node, || format!("is asked to {control}"));
-            system.control(node, control);
-        }
-        (texts.join("; "), Some(action))
     }
 }
 

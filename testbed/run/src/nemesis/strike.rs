@@ -3,6 +3,7 @@
 use contract::{Address, ClientId, NodeId};
 use sim::config::Links;
 use sim::fault::{ClientPause, Fault, Planned, Struck};
+use timeline::NodeNames;
 
 use crate::observe::fault_words::describe_fault;
 use crate::report::Fired;
@@ -49,10 +50,15 @@ impl Fired {
     /// # Panics
     /// If the action has an open choice. None has in the report of a run.
     pub fn description(&self) -> String {
+        self.description_with(&NodeNames::default())
+    }
+
+    /// Like [`description`](Self::description), for a run whose nodes have these names.
+    pub fn description_with(&self, names: &NodeNames) -> String {
         let is_injected = |action: &&Action| action.kind.row().is_some();
         let faults = self.action.iter().filter(is_injected).flat_map(|action| faults(action, &[]));
         faults.fold(self.what.clone(), |text, (fault, _)| {
-            text.replacen(&fault.to_string(), &describe_fault(&fault), 1)
+            text.replacen(&names.reword(&fault.to_string()), &names.reword(&describe_fault(&fault)), 1)
         })
     }
 }

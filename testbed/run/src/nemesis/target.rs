@@ -120,6 +120,28 @@ pub trait FaultTarget {
     fn upgrade(&mut self, _node: NodeId) -> Option<String> {
         None
     }
+    /// Asks a node to end its processes. It then reports that it has [stopped](Self::stop).
+    fn begin_stop(&mut self, _node: NodeId) {}
+    /// Whether a node has been [asked to stop](Self::begin_stop) since its last start.
+    fn is_stopping(&self, _node: NodeId) -> bool {
+        false
+    }
+    /// Whether a node has become ready again since it was asked to stop. The system raises an alarm at that moment.
+    fn is_ready(&self, node: NodeId) -> bool {
+        self.is_up(node)
+    }
+    /// Starts the operator's command with this name on a node that is up.
+    fn operate(&mut self, _node: NodeId, _operator: &str) {}
+    /// Whether that command is running on any node.
+    fn is_operating(&self, _operator: &str) -> bool {
+        false
+    }
+    /// The paths on a node's disk, if faults can be [confined](Self::confine_damage) to some.
+    fn paths(&self, _node: NodeId) -> Vec<Rc<str>> {
+        Vec::new()
+    }
+    /// See [`World::confine_damage`](sim::World::confine_damage).
+    fn confine_damage(&mut self, _node: NodeId, _paths: Option<Vec<Rc<str>>>) {}
     /// The leader's membership, or the initial one if there is no leader.
     fn membership(&self) -> Membership;
     /// The memberships that a change goes through if a node is asked for it now: the last is `to`.

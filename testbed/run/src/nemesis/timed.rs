@@ -56,7 +56,7 @@ impl Nemesis {
         match sprung {
             Some(_) if self.quiet => {}
             Some(AppliedEntry { node, group, index }) => {
-                let action = self.resolve(&fault.action, Some(node), &mut draws, system);
+                let action = self.resolve(fault, Some(node), &mut draws, system);
                 let because = format!("after {node} applied index {index} of {group}");
                 self.execute(fault, action, (because, None), system);
             }
@@ -68,7 +68,7 @@ impl Nemesis {
     fn wait_or_fire(&mut self, fault: &PlannedFault, call: AwaitedCall, system: &mut dyn FaultTarget) {
         let mut draws = self.draws(fault, 0);
         let sprung = self.traps.borrow_mut().take_sprung(fault.id);
-        let action = self.resolve(&fault.action, None, &mut draws, system);
+        let action = self.resolve(fault, None, &mut draws, system);
         match sprung {
             Some(_) if self.quiet => {}
             Some(because) => self.execute(fault, action, (because, None), system),

@@ -22,6 +22,11 @@ pub(crate) fn prompt(recorder: &Recorder, at: Time, node: NodeId, text: impl FnO
     recorder.with(|timeline| timeline.push(at, Some(node.into()), What::Prompt(Rc::new(text()))));
 }
 
+/// Records a change of the whole run.
+pub(crate) fn announce(recorder: &Recorder, at: Time, text: &'static str) {
+    recorder.with(|timeline| timeline.push(at, None, What::Prompt(Rc::new(text))));
+}
+
 /// Records that a client has just taken a lock that another one holds.
 pub(crate) fn shares_lock(recorder: &Recorder, client: ClientId, other: ClientId) {
     recorder

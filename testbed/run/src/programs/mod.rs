@@ -26,6 +26,7 @@ mod replica;
 mod reports;
 mod run_thread;
 mod summary;
+mod supervisor;
 mod system;
 mod versions;
 
@@ -48,8 +49,8 @@ pub use self::named::NamedClient;
 pub use self::properties::{PropertyResult, States};
 pub use self::run_thread::{on_run_thread, run_on_own_thread};
 pub use self::summary::SetupSummary;
+pub(crate) use self::supervisor::Supervisor;
 use self::system::ProgramCluster;
-pub(crate) use self::system::Supervisor;
 pub use self::versions::{Named, count_versions};
 pub use crate::client::Failure;
 use crate::client::{Driver, functions};
@@ -64,7 +65,8 @@ use crate::spec::{CommandSpec, RunSpec};
 
 type BoxedFuture<T> = Pin<Box<dyn Future<Output = T>>>;
 type ServerProgram = Rc<dyn Fn(Node) -> BoxedFuture<Result<(), String>>>;
-type ClientProgram = Box<dyn Fn(Node) -> BoxedFuture<()>>;
+/// Takes the spec as it is when the load starts.
+type ClientProgram = Box<dyn Fn(Node, &Rc<RunSpec>) -> BoxedFuture<()>>;
 /// Creates the clients of a run and their history check.
 type ClientFactory = Box<dyn FnOnce(&Rc<RunSpec>, &SharedRecords) -> (ClientProgram, HistoryCheck)>;
 
@@ -209,11 +211,10 @@ impl Testbed {
     ) {
         self.clients = Some(Box::new(move |spec, records| {
             let check = history_check(spec, check);
-            let spec = Rc::clone(spec);
             let records = Rc::clone(records);
-            let clients = move |machine: Node| {
+            let clients = move |machine: Node, spec: &Rc<RunSpec>| {
                 let me = ClientId(machine.number());
-                program(Driver { machine, me, spec: Rc::clone(&spec), records: Rc::clone(&records) })
+                program(Driver { machine, me, spec: Rc::clone(spec), records: Rc::clone(&records) })
             };
             (Box::new(clients), check)
         }));
@@ -234,7 +235,7 @@ fn join<S: Spec + 'static, F: Future<Output = ()> + 'static>(
 ) -> (ClientProgram, HistoryCheck) {
     let (ledger, judge) = ledger_of(records, initial, spec.consistency());
     let only = spec.only.clone();
-    let clients = move |node| -> BoxedFuture<()> {
+    let clients = move |node, _: &Rc<RunSpec>| -> BoxedFuture<()> {
         Box::pin(program(Client::new(node, Rc::clone(&ledger), only.as_deref())))
     };
     (Box::new(clients), history_check(spec, judge))

@@ -17,6 +17,7 @@ use super::{Failure, Testbed};
 use crate::history::judge::HistoryCheck;
 use crate::history::models::judge_recording;
 use crate::history::records::{Records, SharedRecords};
+use crate::spec::RunSpec;
 use crate::spec::arrivals::arrivals_of_client;
 
 /// A client of [`Testbed::clients_of_model`]. It dereferences to its machine.
@@ -83,7 +84,7 @@ impl Testbed {
             let records = Rc::clone(records);
             let only = spec.only.clone();
             let consistency = spec.consistency();
-            let client = move |node: Node| -> super::BoxedFuture<()> {
+            let client = move |node: Node, _: &Rc<RunSpec>| -> super::BoxedFuture<()> {
                 let only = only.as_ref().map(|only| arrivals_of_client(only, ClientId(node.number())));
                 Box::pin(program(NamedClient { node, records: Rc::clone(&records), only, arrived: 0 }))
             };

@@ -147,19 +147,27 @@ pub(super) struct PublishedStates {
     /// In the order of the nodes.
     latest: RefCell<Vec<Publication>>,
     /// From when on a property counts that must hold eventually. `None` if the run was cut short of its quiet time.
-    late_from: Option<Time>,
+    late_from: Cell<Option<Time>>,
     recorder: Option<Recorder>,
 }
 
 impl PublishedStates {
     pub(super) fn new(properties: Vec<Property>, spec: &RunSpec, recorder: Option<Recorder>) -> Self {
+        let states = Self { properties, latest: RefCell::default(), late_from: Cell::new(None), recorder };
+        if !spec.has_start_up() {
+            states.set_times(spec);
+        }
+        states
+    }
+
+    /// Takes the times of a spec whose load starts now.
+    pub(super) fn set_times(&self, spec: &RunSpec) {
         let quiet = spec
             .checks
             .liveness
             .map(|it| it.after_heal)
             .filter(|quiet| spec.quiet_from + *quiet <= spec.until);
-        let late_from = quiet.map(|quiet| spec.quiet_from + quiet / 2);
-        Self { properties, latest: RefCell::default(), late_from, recorder }
+        self.late_from.set(quiet.map(|quiet| spec.quiet_from + quiet / 2));
     }
 
     /// Replaces a node's state. Returns the finding if that breaks a property.
@@ -198,7 +206,7 @@ impl PublishedStates {
 
     /// Checks the states that are about to change, if they have lasted into the late part of the run.
     fn note_met(&self, now: Time) {
-        if self.late_from.is_some_and(|from| from <= now) {
+        if self.late_from.get().is_some_and(|from| from <= now) {
             let open = self
                 .properties
                 .iter()
@@ -216,7 +224,7 @@ impl PublishedStates {
                 format!("`{name}` was never checked: no node has published a state of the type {state_type}");
             return Some(Verdict::Inconclusive { what });
         }
-        self.late_from?;
+        self.late_from.get()?;
         let mut open = self.properties.iter().filter(|it| it.waits_for_healing() && !it.is_met.get());
         let violation = open.find_map(|property| property.violation(&self.latest.borrow(), now))?;
         Some(Verdict::Violation(violation.into()))

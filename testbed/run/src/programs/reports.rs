@@ -7,7 +7,7 @@ use contract::{Address, GroupId, LogShape, NodeId, Observer as _};
 use program::intercept::Leak;
 use program::{NodeReport, Packet, Shared};
 use sim::World;
-use timeline::Recorder;
+use timeline::{NodeNames, Recorder};
 
 use super::leaks::LeakPolicy;
 use super::logs::ReportedLogs;
@@ -18,6 +18,7 @@ use crate::measure::Gauges;
 use crate::nemesis::Wake;
 use crate::observe;
 use crate::report::{FindingKind, Verdict, Violation};
+use crate::spec::RunSpec;
 use crate::watch::Watch;
 
 pub(super) struct ReportInbox {
@@ -25,6 +26,7 @@ pub(super) struct ReportInbox {
     world: World<Packet>,
     recorder: Recorder,
     system: String,
+    names: NodeNames,
     logs: RefCell<ReportedLogs>,
     states: PublishedStates,
     leaks: LeakPolicy,
@@ -47,6 +49,7 @@ impl ReportInbox {
             world: harness.world.clone(),
             recorder: harness.recorder.clone(),
             system: spec.system.name.clone(),
+            names: spec.node_names(),
             logs: RefCell::new(logs),
             states: PublishedStates::new(properties, spec, observe::of_events(&harness.recorder)),
             leaks,
@@ -59,6 +62,10 @@ impl ReportInbox {
         shared.on_report(Some(Rc::new(move |node, report| of_reports.receive(node, report))));
         shared.on_leak(Some(Rc::new(move |machine, leak| of_leaks.permits(machine, &leak))));
         inbox
+    }
+
+    pub(super) fn begin_load(&self, spec: &RunSpec) {
+        self.states.set_times(spec);
     }
 
     pub(super) fn close(&self, shared: &Shared) {
@@ -99,7 +106,9 @@ impl ReportInbox {
     }
 
     pub(super) fn violation(&self) -> Option<Violation> {
-        self.finding.borrow().clone().or_else(|| self.watch.violation())
+        let mut violation = self.finding.borrow().clone().or_else(|| self.watch.violation())?;
+        violation.message = self.names.reword(&violation.message);
+        Some(violation)
     }
 
     /// The finding of a leak, which may have caused a panic by failing its call.

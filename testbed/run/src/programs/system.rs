@@ -15,11 +15,11 @@ use super::messages::PacketNames;
 use super::points::FaultPoints;
 use super::reports::ReportInbox;
 use super::versions::ServerVersions;
-use super::{ClientProgram, Testbed};
+use super::{ClientProgram, Supervisor, Testbed};
 use crate::harness::Harness;
 use crate::harness::system::{SystemUnderTest, inject, node_taken_down};
 use crate::measure::Sample;
-use crate::nemesis::{FaultTarget, Stop, Wake};
+use crate::nemesis::{FaultTarget, Nemesis, Stop, Wake};
 use crate::report::panics::Caught;
 use crate::report::{Ending, Fired, Verdict, Violation};
 use crate::spec::RunSpec;
@@ -28,22 +28,6 @@ const NO_TOKIO_NET: [&str; 2] = [
     "Use `seedbed::net`. Clients of hyper and tonic take `seedbed::net::Connector`.",
     "If a dependency opens the socket, run the binary with `bed.command(…)`.",
 ];
-
-/// The owner of real processes that stand behind the programs.
-pub(crate) trait Supervisor {
-    /// See [`SystemUnderTest::ending`].
-    fn ending(&self) -> Option<Ending>;
-    /// Whether a node has stopped although its disk gave no error since its start. A reboot would not help it then.
-    fn stopped_on_working_disk(&self, node: NodeId) -> bool;
-    /// Whether the commands that set up a node have yet to finish.
-    fn awaits_set_up(&self, node: NodeId) -> bool;
-    /// A fault is about to take a node down.
-    fn before_down(&self, node: NodeId);
-    /// The fault has struck.
-    fn after_down(&self, node: NodeId, fault: &Fault);
-    /// The run is over, and the machines still exist.
-    fn close(&self);
-}
 
 /// The machines of a run and their programs.
 pub(super) struct ProgramCluster {
@@ -132,6 +116,16 @@ impl ProgramCluster {
         });
     }
 
+    fn start_clients(&self, spec: &Rc<RunSpec>) {
+        for client in (1..=self.client_count).map(contract::ClientId) {
+            let machine = Machine::start(&self.shared, client.into(), self.world.env(client), None);
+            if let Some(program) = &self.program_of_clients {
+                machine.run(program(machine.node(), spec));
+            }
+            self.machines.by_address.borrow_mut().insert(client.into(), machine);
+        }
+    }
+
     fn node_ids(&self) -> impl Iterator<Item = NodeId> + Clone + use<> {
         (1..=self.spec.world.nodes).map(NodeId)
     }
@@ -148,10 +142,40 @@ impl SystemUnderTest for ProgramCluster {
         for node in self.node_ids() {
             self.start_node(node);
         }
-        for client in (1..=self.client_count).map(contract::ClientId) {
-            let machine = Machine::start(&self.shared, client.into(), self.world.env(client), None);
-            self.program_of_clients.iter().for_each(|program| machine.run(program(machine.node())));
-            self.machines.by_address.borrow_mut().insert(client.into(), machine);
+        if !self.spec.has_start_up() {
+            self.start_clients(&self.spec);
+        }
+    }
+
+    fn is_ready_for_load(&self) -> bool {
+        self.supervisor.as_ref().is_none_or(|supervisor| supervisor.is_ready_for_load())
+    }
+
+    fn begin_load(&mut self, spec: &Rc<RunSpec>) {
+        self.reports.begin_load(spec);
+        self.start_clients(spec);
+        if let Some(supervisor) = &self.supervisor {
+            supervisor.begin_load();
+        }
+    }
+
+    fn has_load_ended(&self) -> bool {
+        self.supervisor.as_ref().is_some_and(|supervisor| supervisor.has_load_ended())
+    }
+
+    fn end_load(&mut self) {
+        if let Some(supervisor) = &self.supervisor {
+            supervisor.end_load();
+        }
+    }
+
+    fn needs_overtime(&self, _: Time) -> bool {
+        self.supervisor.as_ref().is_some_and(|supervisor| supervisor.needs_overtime())
+    }
+
+    fn on_faults_changed(&mut self, nemesis: &Nemesis) {
+        if let Some(supervisor) = &self.supervisor {
+            supervisor.note_damage(&nemesis.extent().damaged);
         }
     }
 
@@ -192,12 +216,14 @@ impl SystemUnderTest for ProgramCluster {
 
     fn describe_nodes(&self) -> Vec<String> {
         let stopped = self.stopped.borrow();
+        let names = self.spec.node_names();
         let state = |node| {
+            let name = names.of(node);
             let version = self.versions.name(node).map_or(String::new(), |version| format!(" as {version}"));
             match (self.is_up(node), stopped.get(&node)) {
-                (false, _) => format!("{node} is down"),
-                (true, Some(why)) => format!("{node} has stopped{version}: {why}"),
-                (true, None) => format!("{node} is up{version}"),
+                (false, _) => format!("{name} is down"),
+                (true, Some(why)) => format!("{name} has stopped{version}: {why}"),
+                (true, None) => format!("{name} is up{version}"),
             }
         };
         self.node_ids().map(state).collect()
@@ -304,6 +330,38 @@ impl FaultTarget for ProgramCluster {
 
     fn upgrade(&mut self, node: NodeId) -> Option<String> {
         self.versions.upgrade(node).map(str::to_owned)
+    }
+
+    fn begin_stop(&mut self, node: NodeId) {
+        if let Some(supervisor) = &self.supervisor {
+            supervisor.begin_stop(node);
+        }
+    }
+
+    fn is_stopping(&self, node: NodeId) -> bool {
+        self.supervisor.as_ref().is_some_and(|supervisor| supervisor.is_stopping(node))
+    }
+
+    fn is_ready(&self, node: NodeId) -> bool {
+        self.is_up(node) && self.supervisor.as_ref().is_none_or(|supervisor| supervisor.is_ready(node))
+    }
+
+    fn operate(&mut self, node: NodeId, operator: &str) {
+        if let Some(supervisor) = &self.supervisor {
+            self.machines.by_address.borrow()[&node.into()].run(supervisor.operate(node, operator));
+        }
+    }
+
+    fn is_operating(&self, operator: &str) -> bool {
+        self.supervisor.as_ref().is_some_and(|supervisor| supervisor.is_operating(operator))
+    }
+
+    fn paths(&self, node: NodeId) -> Vec<Rc<str>> {
+        self.world.disk_entries(node).into_iter().map(|entry| entry.path).collect()
+    }
+
+    fn confine_damage(&mut self, node: NodeId, paths: Option<Vec<Rc<str>>>) {
+        self.world.confine_damage(node, paths);
     }
 
     fn membership(&self) -> Membership {

@@ -9,7 +9,6 @@ use program::ip_of;
 use program::net::TcpStream;
 use program::time::timeout;
 
-use crate::client::Failure;
 use crate::services::machine::ANSWER_BYTES_MAX;
 
 pub(super) struct Connection {
@@ -27,10 +26,9 @@ impl From<TcpStream> for Connection {
 }
 
 impl Connection {
-    pub(super) async fn open(node: NodeId, port: u16, patience: Duration) -> Result<Self, Failure> {
+    pub(super) async fn open(node: NodeId, port: u16, patience: Duration) -> io::Result<Self> {
         let connected = timeout(patience, TcpStream::connect((ip_of(node.into()), port))).await;
-        let stream = connected.map_err(io::Error::from).and_then(|connected| connected);
-        stream.map(Self::from).map_err(|error| Failure::no_effect(format!("port {port} of {node}: {error}")))
+        connected?.map(Self::from)
     }
 
     pub(super) fn is_open(&self) -> bool {

@@ -125,7 +125,10 @@ fn request(
         _ => ("text/plain", str::to_owned),
     };
     let body = fill(&template.body, escape);
-    let usual = [("Host", format!("{node}:{}", client.port)), ("Content-Type", content_type.to_owned())];
+    let usual = [
+        ("Host", format!("{}:{}", expander.names.of(node), client.port)),
+        ("Content-Type", content_type.to_owned()),
+    ];
     let usual = usual
         .into_iter()
         .filter(|(name, _)| !client.headers.keys().any(|given| given.eq_ignore_ascii_case(name)));

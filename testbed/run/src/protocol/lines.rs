@@ -3,9 +3,12 @@
 //! A client's own command reads them, or else the node's. The node then gets them through a relay on its machine, so the
 //! network lies between clients and the node as usual.
 
+use std::cell::RefCell;
+use std::num::NonZeroU32;
 use std::rc::Rc;
 use std::time::Duration;
 
+use checker::models::AnyModel;
 use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, NodeId};
 use futures::future::LocalBoxFuture;
@@ -16,40 +19,90 @@ use program::spawn;
 use program::time::sleep;
 use serde_json::{Map, Value, json};
 
+use super::Protocol;
 use super::connection::Connection;
-use super::session::{self, OperationError, OperationResult, Transport, excerpt};
-use super::{Protocol, tcp};
+use super::session::{self, OperationError, OperationResult, SessionOperation, Transport, excerpt};
+use super::tcp::TcpTransport;
 use crate::client::{Driver, Failure};
+use crate::history::judge::HistoryCheckFn;
+use crate::history::models::call_check;
 use crate::services::deployment::Deployment;
 use crate::services::machine::{GuestMachine, GuestProcess};
 use crate::services::node::Console;
 use crate::spec::{ClientSpec, RunSpec};
+use crate::workload::calls::{Call, CallContext, SharedKeys};
+use crate::workload::{self, Workload};
 
 /// The port of the relay.
 const PORT: u16 = 1;
 /// The pause after a client's command has ended. Starting one for each operation would take much real time.
 const RESTART_AFTER: Duration = Duration::from_millis(100);
 
+/// Transactions and logs get a new key after so many writes, unless the workload says otherwise.
+const WRITES_PER_KEY: u32 = 16;
+
+/// A family of operations, as lines.
+trait Line: SessionOperation + 'static {
+    fn request(&self) -> Value;
+
+    /// Reads the field `value` of an answer. The error says what the answer needs.
+    fn answer(&self, value: Option<&Value>) -> Result<Self::Answer, &'static str>;
+}
+
+struct Lines {
+    deployment: Rc<Deployment>,
+    /// The command of each client. Without it, each node's own command answers the lines.
+    command: Option<String>,
+    /// `None` if the workloads are of keys and values.
+    model: Option<AnyModel>,
+    keys: Rc<RefCell<SharedKeys>>,
+}
+
 pub(super) fn open(deployment: &Rc<Deployment>, spec: &RunSpec, client: &ClientSpec) -> Rc<dyn Protocol> {
-    match client.command.clone() {
-        Some(command) => Rc::new(ClientCommand { deployment: Rc::clone(deployment), command }),
-        None => Rc::new(NodeRelay { clients: tcp::open(deployment, spec, PORT, perform) }),
+    let writes_per_key = spec.key_access(0).writes_per_key.map_or(WRITES_PER_KEY, NonZeroU32::get);
+    Rc::new(Lines {
+        deployment: Rc::clone(deployment),
+        command: client.command.clone(),
+        model: spec.call_model(),
+        keys: Rc::new(RefCell::new(SharedKeys::new(spec.workloads[0].keys, writes_per_key))),
+    })
+}
+
+impl Lines {
+    async fn run<O: Line>(&self, driver: &Driver, workload: Box<dyn Workload<O>>) {
+        let deployment = &self.deployment;
+        match &self.command {
+            Some(command) => {
+                let transport = PipeTransport { deployment, command, me: driver.me, machine: None };
+                session::run_client(deployment, driver, workload, transport).await;
+            }
+            None => {
+                let transport = TcpTransport::new(deployment, &driver.spec, PORT, ask_relay::<O>);
+                session::run_client(deployment, driver, workload, &transport).await;
+            }
+        }
     }
 }
 
-/// Each client has a command that answers the lines.
-struct ClientCommand {
-    deployment: Rc<Deployment>,
-    command: String,
-}
-
-impl Protocol for ClientCommand {
+impl Protocol for Lines {
     fn run_client(self: Rc<Self>, driver: Driver) -> LocalBoxFuture<'static, ()> {
         Box::pin(async move {
-            let Self { deployment, command } = &*self;
-            let transport = PipeTransport { deployment, command, me: driver.me, machine: None };
-            session::run_client(deployment, &driver, transport).await;
+            let Driver { spec, me, records, .. } = &driver;
+            if self.model.is_some() {
+                let context = CallContext { spec: Rc::clone(spec), me: *me, keys: Rc::clone(&self.keys) };
+                self.run(&driver, context.workload()).await;
+            } else {
+                self.run(&driver, workload::key_value(spec, *me, records)).await;
+            }
         })
+    }
+
+    fn console(self: Rc<Self>) -> Option<Rc<dyn Console>> {
+        self.command.is_none().then_some(self)
+    }
+
+    fn history_check(self: Rc<Self>, spec: &RunSpec) -> Option<HistoryCheckFn> {
+        Some(call_check(spec, self.model?))
     }
 }
 
@@ -61,7 +114,7 @@ struct PipeTransport<'a> {
     machine: Option<Rc<GuestMachine>>,
 }
 
-impl Transport for PipeTransport<'_> {
+impl<O: Line> Transport<O> for PipeTransport<'_> {
     type Session = ClientProcess;
     // A client's own command chooses its nodes itself.
     const SURVIVES_FAILURES: bool = true;
@@ -80,8 +133,8 @@ impl Transport for PipeTransport<'_> {
         !session.has_ended
     }
 
-    async fn perform(&self, session: &mut ClientProcess, _: NodeId, op: &Op) -> OperationResult {
-        if let Some(answer) = session.process.ask(&request(op)).await {
+    async fn perform(&self, session: &mut ClientProcess, _: NodeId, op: &O) -> OperationResult<O::Answer> {
+        if let Some(answer) = session.process.ask(&op.request().to_string()).await {
             return result(op, &answer);
         }
         session.has_ended = true;
@@ -105,22 +158,7 @@ impl Drop for ClientProcess {
     }
 }
 
-/// Each node's own command answers the lines.
-struct NodeRelay {
-    clients: Rc<dyn Protocol>,
-}
-
-impl Protocol for NodeRelay {
-    fn run_client(self: Rc<Self>, driver: Driver) -> LocalBoxFuture<'static, ()> {
-        Rc::clone(&self.clients).run_client(driver)
-    }
-
-    fn console(self: Rc<Self>) -> Option<Rc<dyn Console>> {
-        Some(self)
-    }
-}
-
-impl Console for NodeRelay {
+impl Console for Lines {
     fn start<'a>(
         self: Rc<Self>,
         _: NodeId,
@@ -136,8 +174,8 @@ impl Console for NodeRelay {
 }
 
 /// Asks a node through its relay.
-async fn perform(connection: &mut Connection, _: NodeId, op: &Op) -> OperationResult {
-    connection.send((request(op) + "\n").as_bytes()).await?;
+async fn ask_relay<O: Line>(connection: &mut Connection, _: NodeId, op: &O) -> OperationResult<O::Answer> {
+    connection.send(format!("{}\n", op.request()).as_bytes()).await?;
     let line = connection.line().await?;
     result(op, &serde_json::from_str(&line).expect("the relay sends only objects of JSON"))
 }
@@ -161,9 +199,38 @@ async fn serve_lines(process: Rc<GuestProcess>) {
     }));
 }
 
-fn request(op: &Op) -> String {
-    let [key, value] = arguments(op);
-    json!({ "f": op.name(), "key": key, "value": value }).to_string()
+impl Line for Op {
+    fn request(&self) -> Value {
+        let [key, value] = arguments(self);
+        json!({ "f": self.name(), "key": key, "value": value })
+    }
+
+    fn answer(&self, value: Option<&Value>) -> Result<Ret, &'static str> {
+        result_of(self, value)
+    }
+}
+
+impl Line for Call {
+    fn request(&self) -> Value {
+        let mut request = json!({ "f": self.f, "key": self.key, "value": self.value });
+        if let Some(offsets) = &self.offsets {
+            request["offsets"] = json!(offsets);
+        }
+        if let Some(lease) = self.lease {
+            request["milliseconds"] = (lease.length.as_micros().div_ceil(1000) as u64).into();
+        }
+        request
+    }
+
+    /// The model reads the answers after the run. But it takes a missing one for a success, or for an empty queue.
+    fn answer(&self, value: Option<&Value>) -> Result<Value, &'static str> {
+        match (self.f, value) {
+            ("acquire" | "release", Some(Value::Bool(is_done))) => Ok((*is_done).into()),
+            ("acquire" | "release", _) => Err("needs a \"value\" of true or false"),
+            ("read" | "dequeue" | "drain" | "txn" | "send" | "poll", None) => Err("needs a \"value\""),
+            _ => Ok(value.cloned().unwrap_or_default()),
+        }
+    }
 }
 
 /// The fields `key` and `value` of a request.
@@ -180,7 +247,7 @@ pub(super) fn arguments(op: &Op) -> [Value; 2] {
     [key.map(text).into(), value]
 }
 
-fn result(op: &Op, answer: &Map<String, Value>) -> OperationResult {
+fn result<O: Line>(op: &O, answer: &Map<String, Value>) -> OperationResult<O::Answer> {
     let shown = || excerpt(Value::Object(answer.clone()).to_string().as_bytes());
     let bad = |why: &str| OperationError::BadAnswer(format!("{} {why}", shown()));
     let why =
@@ -191,7 +258,7 @@ fn result(op: &Op, answer: &Map<String, Value>) -> OperationResult {
         Some("info") => return Err(Failure::Unknown(why()).into()),
         _ => return Err(bad("needs a \"type\" of \"ok\", \"fail\" or \"info\"")),
     }
-    result_of(op, answer.get("value")).map_err(bad)
+    op.answer(answer.get("value")).map_err(bad)
 }
 
 /// Reads the field `value` of an answer. The error says what the answer needs.

@@ -40,7 +40,7 @@ pub(crate) trait Protocol {
     }
 
     /// The check of the history, if it is not the spec's.
-    fn history_check(self: Rc<Self>) -> Option<HistoryCheckFn> {
+    fn history_check(self: Rc<Self>, _spec: &RunSpec) -> Option<HistoryCheckFn> {
         None
     }
 

@@ -8,6 +8,7 @@ use contract::{NodeId, Time};
 use futures::future::LocalBoxFuture;
 use program::net::TcpStream;
 use program::{Node, ip_of};
+use timeline::NodeNames;
 
 use super::Protocol;
 use super::connection::Connection;
@@ -17,25 +18,26 @@ use crate::history::records::SharedRecords;
 use crate::services::deployment::Deployment;
 use crate::spec::{ClientSpec, RunSpec};
 
-pub(super) fn open(_: &Rc<Deployment>, _: &RunSpec, client: &ClientSpec) -> Rc<dyn Protocol> {
-    Rc::new(Postgres { port: client.port })
+pub(super) fn open(_: &Rc<Deployment>, spec: &RunSpec, client: &ClientSpec) -> Rc<dyn Protocol> {
+    Rc::new(Postgres { port: client.port, names: spec.node_names() })
 }
 
 struct Postgres {
     port: u16,
+    names: NodeNames,
 }
 
 impl Protocol for Postgres {
     fn run_client(self: Rc<Self>, driver: Driver) -> LocalBoxFuture<'static, ()> {
         let Driver { machine: node, me, spec, records } = driver;
-        let machine = PostgresMachine { node, port: self.port, records: Rc::clone(&records) };
+        let machine = PostgresMachine { node, protocol: self, records: Rc::clone(&records) };
         Box::pin(sql::run_client(Rc::new(machine), me, spec, records))
     }
 }
 
 struct PostgresMachine {
     node: Node,
-    port: u16,
+    protocol: Rc<Postgres>,
     records: SharedRecords,
 }
 
@@ -49,11 +51,11 @@ impl ClientMachine for PostgresMachine {
     }
 
     fn connect(&self, node: NodeId) -> LocalBoxFuture<'_, io::Result<Box<dyn Socket>>> {
-        let port = self.port;
+        let Postgres { port, names } = &*self.protocol;
         Box::pin(async move {
-            let stream = TcpStream::connect((ip_of(node.into()), port)).await;
-            let stream =
-                stream.map_err(|error| io::Error::other(format!("port {port} of {node}: {error}")))?;
+            let stream = TcpStream::connect((ip_of(node.into()), *port)).await;
+            let stream = stream
+                .map_err(|error| io::Error::other(format!("port {port} of {}: {error}", names.of(node))))?;
             Ok(Box::new(Connection::from(stream)) as Box<dyn Socket>)
         })
     }

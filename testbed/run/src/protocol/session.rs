@@ -1,12 +1,16 @@
-//! The client for keys and values. It stays with one node until an operation fails, and then tries the next.
+//! The client that holds a session. It stays with one node until an operation fails, and then tries the next.
+
+use std::fmt::Display;
 
 use contract::NodeId;
 use contract::kv::{Op, Ret};
 use program::ip_of;
 
-use crate::client::{Client, Driver, Failure, Turn};
+use crate::client::{Client, Driver, Failure, NodeRing, Recordable, Turn};
 use crate::report::Ending;
 use crate::services::deployment::Deployment;
+use crate::workload::Workload;
+use crate::workload::calls::Call;
 
 /// Nodes that disagree could send a client back and forth for ever.
 const REDIRECTS_MAX: usize = 5;
@@ -28,10 +32,39 @@ impl<E: Into<Failure>> From<E> for OperationError {
     }
 }
 
-pub(super) type OperationResult = Result<Ret, OperationError>;
+pub(super) type OperationResult<Answer = Ret> = Result<Answer, OperationError>;
+
+/// A family of operations that sessions carry.
+pub(super) trait SessionOperation: Recordable + Display {
+    /// Whether it stands for a restart of the client, and so needs no node.
+    fn is_restart(&self) -> bool {
+        false
+    }
+
+    /// Lets the run follow its value into the nodes' files.
+    fn on_invoke(&self, _deployment: &Deployment) {}
+
+    fn on_answer(&self, _deployment: &Deployment, _node: NodeId, _answer: &Self::Answer) {}
+}
+
+impl SessionOperation for Op {
+    fn on_invoke(&self, deployment: &Deployment) {
+        deployment.writes.borrow_mut().invoke(deployment.now(), self);
+    }
+
+    fn on_answer(&self, deployment: &Deployment, node: NodeId, ret: &Ret) {
+        deployment.writes.borrow_mut().acknowledge(deployment.now(), node, self, ret);
+    }
+}
+
+impl SessionOperation for Call {
+    fn is_restart(&self) -> bool {
+        self.f == "crash"
+    }
+}
 
 /// One client's way to the nodes.
-pub(super) trait Transport {
+pub(super) trait Transport<O: SessionOperation> {
     type Session;
     /// Whether a session goes on after an operation has failed.
     const SURVIVES_FAILURES: bool;
@@ -40,34 +73,41 @@ pub(super) trait Transport {
 
     fn is_open(session: &Self::Session) -> bool;
 
-    async fn perform(&self, session: &mut Self::Session, node: NodeId, op: &Op) -> OperationResult;
+    async fn perform(&self, session: &mut Self::Session, node: NodeId, op: &O) -> OperationResult<O::Answer>;
 }
 
-struct SessionClient<'a, T: Transport> {
+struct SessionClient<'a, O: SessionOperation, T: Transport<O>> {
     deployment: &'a Deployment,
     driver: &'a Driver,
     /// An operation takes it out. So a timeout drops it, and a late answer can never reach the next operation.
     session: Option<(NodeId, T::Session)>,
     latest_node: Option<NodeId>,
     next_node: NodeId,
+    nodes: NodeRing,
     transport: T,
 }
 
-pub(super) async fn run_client(deployment: &Deployment, driver: &Driver, transport: impl Transport) {
-    let next_node = NodeId((driver.me.0 - 1) % driver.spec.world.nodes + 1);
-    driver
-        .run_key_value(SessionClient {
-            deployment,
-            driver,
-            session: None,
-            latest_node: None,
-            next_node,
-            transport,
-        })
-        .await;
+pub(super) async fn run_client<O: SessionOperation>(
+    deployment: &Deployment,
+    driver: &Driver,
+    workload: Box<dyn Workload<O>>,
+    transport: impl Transport<O>,
+) {
+    let nodes = NodeRing::of(&driver.spec);
+    let next_node = nodes.first_of(driver.me);
+    let client = &mut SessionClient {
+        deployment,
+        driver,
+        session: None,
+        latest_node: None,
+        next_node,
+        nodes,
+        transport,
+    };
+    driver.run(workload, client).await;
 }
 
-impl<T: Transport> Client<Op> for SessionClient<'_, T> {
+impl<O: SessionOperation, T: Transport<O>> Client<O> for SessionClient<'_, O, T> {
     fn can_turn(&self) -> bool {
         true
     }
@@ -83,8 +123,12 @@ impl<T: Transport> Client<Op> for SessionClient<'_, T> {
         self.latest_node
     }
 
-    async fn perform(&mut self, op: &Op, _: Turn) -> Result<Ret, Failure> {
-        self.deployment.writes.borrow_mut().invoke(self.deployment.now(), op);
+    async fn perform(&mut self, op: &O, _: Turn) -> Result<O::Answer, Failure> {
+        if op.is_restart() {
+            self.session = None;
+            return Err(Failure::unknown("the client restarts"));
+        }
+        op.on_invoke(self.deployment);
         let failure = match self.follow(op).await {
             Ok(ret) => return Ok(ret),
             Err(OperationError::Failure(failure)) => failure,
@@ -97,13 +141,13 @@ impl<T: Transport> Client<Op> for SessionClient<'_, T> {
         };
         let why = failure.reason();
         self.driver.records.borrow_mut().last_failure = Some(why.to_owned());
-        Err(if op.is_read() { Failure::no_effect(why) } else { failure })
+        Err(if op.is_write() { failure } else { Failure::no_effect(why) })
     }
 }
 
-impl<T: Transport> SessionClient<'_, T> {
+impl<O: SessionOperation, T: Transport<O>> SessionClient<'_, O, T> {
     /// Attempts an operation, and follows the nodes' redirects.
-    async fn follow(&mut self, op: &Op) -> OperationResult {
+    async fn follow(&mut self, op: &O) -> OperationResult<O::Answer> {
         let mut result = self.attempt(op).await;
         for _ in 0..REDIRECTS_MAX {
             let Err(OperationError::Moved { host }) = &result else { break };
@@ -115,15 +159,17 @@ impl<T: Transport> SessionClient<'_, T> {
     }
 
     fn node_at(&self, host: &str) -> Option<NodeId> {
-        let mut nodes = (1..=self.driver.spec.world.nodes).map(NodeId);
-        nodes.find(|node| host == node.to_string() || host.parse() == Ok(ip_of((*node).into())))
+        let mut nodes = self.nodes.all().iter().copied();
+        nodes.find(|node| {
+            host == self.deployment.expander.names.of(*node) || host.parse() == Ok(ip_of((*node).into()))
+        })
     }
 
-    async fn attempt(&mut self, op: &Op) -> OperationResult {
+    async fn attempt(&mut self, op: &O) -> OperationResult<O::Answer> {
         let (node, mut session) = self.take_session().await?;
         let result = self.transport.perform(&mut session, node, op).await;
         if let Ok(ret) = &result {
-            self.deployment.writes.borrow_mut().acknowledge(self.deployment.now(), node, op, ret);
+            op.on_answer(self.deployment, node, ret);
         }
         if result.is_ok() || T::SURVIVES_FAILURES {
             self.session = Some((node, session));
@@ -138,7 +184,7 @@ impl<T: Transport> SessionClient<'_, T> {
         }
         let node = self.next_node;
         self.latest_node = Some(node);
-        self.next_node = NodeId(node.0 % self.driver.spec.world.nodes + 1);
+        self.next_node = self.nodes.after(node);
         Ok((node, self.transport.open(node).await?))
     }
 }

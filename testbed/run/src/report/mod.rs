@@ -6,6 +6,7 @@ mod ending;
 pub mod limit;
 pub(crate) mod measurements;
 pub mod panics;
+mod properties;
 mod subjects;
 pub mod usual;
 mod warning;
@@ -26,6 +27,7 @@ pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
 pub use self::ending::{Ending, Violation};
 use self::limit::Unfinished;
+pub use self::properties::{Properties, PropertyKind, PropertyRuns, PropertyStatus};
 pub use self::subjects::{ContestedKeys, DataLoss, LossCause, Subjects};
 pub use self::warning::RunWarning;
 use crate::measure::counts::Seen;
@@ -242,6 +244,8 @@ pub struct GuestReport {
     pub malformed_reply: Option<String>,
     /// The history and the figures, if the nodes speak Maelstrom's protocol.
     pub maelstrom: Option<MaelstromReport>,
+    /// The assertions of the guests, and the results of the test's and the operator's commands.
+    pub properties: Properties,
 }
 
 /// The history and the figures of a run of Maelstrom's protocol.

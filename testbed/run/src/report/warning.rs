@@ -16,6 +16,8 @@ pub enum RunWarning {
     IdleFault(String),
     /// Writes were to be read back, but their workload has no reads.
     NoReads,
+    /// The run has no client, no test, no assertion and no pattern of output.
+    NoChecks,
 }
 
 impl fmt::Display for RunWarning {
@@ -24,6 +26,7 @@ impl fmt::Display for RunWarning {
             Self::SilentNode(node) => write!(f, "{node} never answered a client"),
             Self::IdleFault(name) => write!(f, "the fault `{name}` never fired"),
             Self::NoReads => f.write_str("the workload has no reads, so a lost write cannot show"),
+            Self::NoChecks => f.write_str("only exits were checked; add a [test], a client or assertions"),
         }
     }
 }

@@ -1,25 +1,26 @@
 //! The state of a run's services that outlives the crashes of their nodes.
 
-use std::cell::{RefCell, RefMut};
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
-use contract::{NodeId, Time};
+use contract::{Address, NodeId, Time};
 use process::{Exit, Linux, MappedFiles};
 use program::Packet;
 use sim::{DiskEntry, World};
 
 use super::expansion::Expander;
 use super::gaps::GapLog;
+use super::lifecycle::{Lifecycle, NodeStatus};
 use super::model::Stage;
 use super::output::OutputLog;
 use super::writes::WriteLedger;
 use crate::nemesis::{CallTraps, Wake};
 use crate::report::limit::{Exceeded, Unfinished};
-use crate::report::{Ending, GuestReport};
+use crate::report::{Ending, GuestReport, Violation};
 
 pub(crate) struct Deployment {
     pub(crate) expander: Expander,
@@ -27,10 +28,14 @@ pub(crate) struct Deployment {
     pub(crate) world: Weak<World<Packet>>,
     pub(crate) traps: Rc<RefCell<CallTraps>>,
     pub(crate) poll_slack: Duration,
+    pub(crate) has_start_up: bool,
+    pub(crate) lifecycle: Lifecycle,
     pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,
     pub(crate) output: OutputLog,
     pub(crate) writes: RefCell<WriteLedger>,
     pub(crate) report: RefCell<GuestReport>,
+    /// Whether a guest has evaluated an assertion.
+    pub(crate) has_asserted: Cell<bool>,
     /// The first reason to end the run before its time.
     pub(crate) ending: RefCell<Option<Ending>>,
 }
@@ -45,8 +50,11 @@ pub(crate) struct NodeState {
     pub(crate) listening: BTreeSet<SocketAddrV4>,
     /// When and how a process stopped the node, since its last start.
     pub(crate) exit: Option<(Time, Exit)>,
-    /// Whether a call has met a failing or full disk, since its last start.
-    pub(crate) has_seen_disk_error: bool,
+    /// The calls that have met a failing or full disk, since its last start.
+    pub(crate) disk_errors: u64,
+    /// The syncs that it has completed.
+    pub(super) syncs: u64,
+    pub(crate) status: NodeStatus,
 }
 
 impl Deployment {
@@ -80,6 +88,14 @@ impl Deployment {
         self.alert();
     }
 
+    /// Ends the run with a violation that a machine has just shown. A story then ends there.
+    pub(crate) fn fail(&self, machine: Address, violation: Violation) {
+        if self.ending.borrow().is_none() {
+            self.output.mark(self.now(), machine, format!("fails: {}", violation.message));
+        }
+        self.end(Ending::Violation(violation));
+    }
+
     pub(super) fn end_at_limit(&self, limit: Exceeded) {
         self.end(Ending::Limit(Unfinished::during(limit, self.now())));
     }
@@ -100,7 +116,9 @@ impl Deployment {
         self.writes.borrow_mut().after_down(node, self.now(), lost_power, &self.disk(node));
         let mut state = self.node(node);
         state.exit = None;
-        state.has_seen_disk_error = false;
+        state.disk_errors = 0;
+        state.status.stop_running();
+        state.status.is_stopping = false;
         if lost_power {
             state.mapped = MappedFiles::default();
         }
@@ -109,7 +127,9 @@ impl Deployment {
     /// Writes a core file of each process of the nodes.
     pub(crate) fn write_cores(&self, folder: &Path) {
         for (node, state) in self.nodes.borrow().iter() {
-            let path = |program: &str, id| folder.join(format!("{node}.{program}.{id}.core"));
+            let path = |program: &str, id| {
+                folder.join(format!("{}.{program}.{id}.core", self.expander.names.of(*node)))
+            };
             if let Some(Err(error)) = state.linux.upgrade().map(|linux| linux.write_cores(path)) {
                 self.report.borrow_mut().core_error = Some(error.to_string());
             }

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 
+use crate::report::Violation;
 use crate::text::shown;
 
 const LAST_LINES: usize = 12;
@@ -31,7 +32,7 @@ const ERROR_WORDS: [&str; 18] = [
 ];
 
 #[derive(Default)]
-pub(super) struct Excerpt {
+pub(crate) struct Excerpt {
     last: VecDeque<Line>,
     /// The errors since the latest start that are no longer among the last lines.
     earlier_errors: Vec<String>,
@@ -81,17 +82,29 @@ impl Excerpt {
         }
     }
 
-    pub(super) fn earlier_errors(&self) -> &[String] {
-        &self.earlier_errors
+    pub(super) fn last_line(&self) -> Option<&str> {
+        self.last.back().map(|line| line.text.as_str())
     }
 
-    pub(super) fn last_lines(&self) -> impl DoubleEndedIterator<Item = &String> {
-        self.last.iter().map(|line| &line.text)
+    /// Its lines that look like errors, the latest first.
+    pub(crate) fn errors(&self) -> impl Iterator<Item = &str> {
+        let last = self.last.iter().rev().filter(|line| line.is_error).map(|line| &line.text);
+        last.chain(self.earlier_errors.iter().rev()).map(String::as_str)
     }
 
-    /// All its lines since the machine's latest start.
-    pub(super) fn since_start(&self) -> impl Iterator<Item = &String> {
-        let last = self.last.iter().filter(|line| line.is_since_start);
-        self.earlier_errors.iter().chain(last.map(|line| &line.text))
+    /// Adds the last lines of `source` to a violation, and its earlier errors. Only those since the latest start become
+    /// subjects.
+    pub(crate) fn add_to(&self, violation: &mut Violation, source: &str) {
+        if self.last.is_empty() {
+            return violation.evidence.push(format!("{source} printed nothing"));
+        }
+        if !self.earlier_errors.is_empty() {
+            violation.evidence.push(format!("earlier output of {source} that may be errors:"));
+            violation.evidence.extend(self.earlier_errors.iter().map(|line| format!("  {line}")));
+        }
+        violation.evidence.push(format!("the last output of {source}:"));
+        violation.evidence.extend(self.last.iter().map(|line| format!("  {}", line.text)));
+        let last = self.last.iter().filter(|line| line.is_since_start).map(|line| &line.text);
+        violation.subjects.output.extend(self.earlier_errors.iter().chain(last).cloned());
     }
 }

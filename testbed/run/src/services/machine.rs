@@ -5,13 +5,17 @@ use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
 use std::rc::Rc;
 use std::task::{Poll, Waker};
+use std::time::Duration;
 
 use contract::{Address, NodeId};
-use process::{Child, Command, Excess, Gap, Linux, MappedFiles, Observation, StartError};
+use process::{Child, Command, Excess, Exit, Gap, Linux, MappedFiles, Observation, StartError};
+use program::time::{sleep, timeout};
 use program::{Node, spawn};
 use serde_json::{Map, Value};
 
+use super::assertions::RecordBuffers;
 use super::deployment::Deployment;
+use super::excerpt::Excerpt;
 use super::gaps::GAPS_MAX;
 use crate::nemesis::Wake;
 use crate::report::limit::{Exceeded, GuestResource};
@@ -21,15 +25,27 @@ const LINE_BYTES_MAX: usize = 32 << 10;
 /// The size of the longest answer to an operation. It bounds the memory that a wrong server can take.
 pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 20;
 
+#[derive(Clone)]
 pub(crate) struct GuestMachine {
     pub(crate) linux: Rc<Linux>,
-    deployment: Rc<Deployment>,
+    pub(crate) deployment: Rc<Deployment>,
     address: Address,
+}
+
+/// Whether a process's lines count as its machine's output.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Visibility {
+    Shown,
+    /// A probe's lines would drown the others.
+    Hidden,
 }
 
 /// A command whose output is being read.
 pub(crate) struct GuestProcess {
     pub(crate) child: Child,
+    /// Its own last lines.
+    pub(crate) excerpt: RefCell<Excerpt>,
+    visibility: Visibility,
     /// The lines of JSON that answer operations.
     answers: RefCell<VecDeque<Map<String, Value>>>,
     is_output_closed: Cell<bool>,
@@ -41,10 +57,13 @@ impl GuestMachine {
     pub(crate) async fn boot(deployment: &Rc<Deployment>, mapped: MappedFiles) -> Self {
         let address = program::who_runs().expect("only a program boots a machine");
         let observed = Rc::clone(deployment);
-        let observer = Rc::new(move |observation: Observation<'_>| observe(&observed, address, observation));
+        let buffers = RefCell::default();
+        let observer =
+            Rc::new(move |observation: Observation<'_>| observe(&observed, address, &buffers, observation));
         let linux = Rc::new(or_end(deployment, address, Linux::boot(observer, mapped)).await);
         linux.set_poll_slack(deployment.poll_slack);
         linux.mount(deployment.expander.project.clone());
+        linux.name_machines(deployment.expander.host_names());
         deployment.output.restart(address);
         let limited = Rc::clone(&linux);
         let ended = Rc::clone(deployment);
@@ -52,21 +71,54 @@ impl GuestMachine {
         Self { linux, deployment: Rc::clone(deployment), address }
     }
 
+    /// The machine of a node, if it has booted since its last crash.
+    pub(super) fn of_node(deployment: &Rc<Deployment>, node: NodeId) -> Option<Self> {
+        let linux = deployment.node(node).linux.upgrade()?;
+        Some(Self { linux, deployment: Rc::clone(deployment), address: node.into() })
+    }
+
     /// Starts a command. With `answers`, lines of JSON on its standard output are answers to operations.
     pub(crate) async fn start(&self, command: &Command, answers: bool) -> Rc<GuestProcess> {
         let mut command = command.clone();
-        // A terminal changes the output of some programs, so only a node whose lines have a meaning gets one.
-        command.has_terminal =
-            matches!(self.address, Address::Node(_)) && self.deployment.output.has_patterns();
+        // A terminal changes the output of some programs. So a node of a cluster gets one only if its lines have a meaning.
+        let needs_lines = self.deployment.has_start_up || self.deployment.output.has_patterns();
+        command.has_terminal = needs_lines && matches!(self.address, Address::Node(_));
         let process = self.launch(&command).await;
-        let deployment = Rc::clone(&self.deployment);
-        let of_output = Rc::clone(&process);
-        drop(spawn(async move { of_output.read_output(&deployment, answers).await }));
+        self.read_output(&process, answers);
         process
+    }
+
+    fn read_output(&self, process: &Rc<GuestProcess>, answers: bool) {
+        let deployment = Rc::clone(&self.deployment);
+        let process = Rc::clone(process);
+        drop(spawn(async move { process.read_output(&deployment, answers).await }));
+    }
+
+    /// Runs a command to its end, or kills it after `limit`. The error says how it failed, and follows its name.
+    pub(super) async fn complete(
+        &self,
+        command: &Command,
+        limit: Duration,
+        visibility: Visibility,
+    ) -> Result<(), String> {
+        let process = self.launch_as(command, visibility).await;
+        self.read_output(&process, false);
+        let how = match timeout(limit, process.finish()).await {
+            Ok(Exit::Status(0)) => return Ok(()),
+            Ok(exit) => exit.to_string(),
+            Err(_) => format!("did not end within {} s", limit.as_secs_f64()),
+        };
+        self.linux.kill(&process.child);
+        let last = process.excerpt.borrow().last_line().map(|line| format!(": {line}"));
+        Err(how + &last.unwrap_or_default())
     }
 
     /// Starts a command, and leaves its standard output to the caller.
     pub(crate) async fn launch(&self, command: &Command) -> Rc<GuestProcess> {
+        self.launch_as(command, Visibility::Shown).await
+    }
+
+    async fn launch_as(&self, command: &Command, visibility: Visibility) -> Rc<GuestProcess> {
         command
             .arguments
             .iter()
@@ -76,6 +128,8 @@ impl GuestMachine {
         let child = or_end(&self.deployment, self.address, self.linux.spawn(command)).await;
         let process = Rc::new(GuestProcess {
             child,
+            excerpt: RefCell::default(),
+            visibility,
             answers: RefCell::default(),
             is_output_closed: Cell::new(false),
             asker: RefCell::default(),
@@ -84,7 +138,7 @@ impl GuestMachine {
         let of_errors = Rc::clone(&process);
         drop(spawn(async move {
             while let Some(line) = of_errors.child.stderr.line(LINE_BYTES_MAX).await {
-                deployment.record_line(&Node::current(), &line);
+                of_errors.record(&deployment, &line);
             }
         }));
         process
@@ -92,6 +146,21 @@ impl GuestMachine {
 }
 
 impl GuestProcess {
+    pub(crate) fn record(&self, deployment: &Deployment, line: &str) {
+        self.excerpt.borrow_mut().push(&deployment.output.without_colours(line));
+        if self.visibility == Visibility::Shown {
+            deployment.record_line(&Node::current(), line);
+        }
+    }
+
+    /// Ends its input, and waits for its exit and its last lines.
+    pub(crate) async fn finish(&self) -> Exit {
+        self.child.stdin.close();
+        let exit = self.child.wait().await;
+        await_last_lines().await;
+        exit
+    }
+
     async fn read_output(&self, deployment: &Deployment, answers: bool) {
         while let Some(line) =
             self.child.stdout.line(if answers { ANSWER_BYTES_MAX } else { LINE_BYTES_MAX }).await
@@ -100,7 +169,7 @@ impl GuestProcess {
                 answers.then(|| serde_json::from_str(&line).ok()).flatten();
             match object.filter(|object| !object.contains_key(super::reports::REPORT_FIELD)) {
                 Some(answer) => self.answers.borrow_mut().push_back(answer),
-                None => deployment.record_line(&Node::current(), &line),
+                None => self.record(deployment, &line),
             }
             self.asker.take().into_iter().for_each(Waker::wake);
         }
@@ -118,6 +187,11 @@ impl GuestProcess {
         })
         .await
     }
+}
+
+/// The last lines of a process that has ended are still in their pipes.
+pub(super) async fn await_last_lines() {
+    sleep(Duration::from_micros(1)).await;
 }
 
 async fn or_end<T>(deployment: &Deployment, machine: Address, started: Result<T, StartError>) -> T {
@@ -142,7 +216,12 @@ fn exceeded(machine: Address, excess: Excess) -> Exceeded {
     }
 }
 
-fn observe(deployment: &Deployment, machine: Address, observation: Observation<'_>) {
+fn observe(
+    deployment: &Deployment,
+    machine: Address,
+    buffers: &RefCell<RecordBuffers>,
+    observation: Observation<'_>,
+) {
     // Only nodes have a disk.
     let node = if let Address::Node(node) = machine { node } else { NodeId(0) };
     match observation {
@@ -160,17 +239,23 @@ fn observe(deployment: &Deployment, machine: Address, observation: Observation<'
             .writes
             .borrow_mut()
             .range_sync_begins(node, deployment.now(), file, offset..offset + len),
-        Observation::SyncEnds(file) => deployment.writes.borrow_mut().sync_ends(node, file),
+        Observation::SyncEnds(file) => {
+            deployment.node(node).syncs += 1;
+            deployment.writes.borrow_mut().sync_ends(node, file);
+        }
         Observation::SyncFails(file) => {
             deployment.writes.borrow_mut().sync_fails(node, deployment.now(), file)
         }
-        Observation::DiskError => deployment.node(node).has_seen_disk_error = true,
+        Observation::DiskError => deployment.node(node).disk_errors += 1,
         Observation::Listens(address) => _ = deployment.node(node).listening.insert(address),
         Observation::HostPath(path) => _ = deployment.report.borrow_mut().host_paths.insert(path.to_owned()),
         Observation::UnsupportedCall(name) => {
             _ = deployment.report.borrow_mut().unsupported_calls.insert(name.to_owned())
         }
         Observation::Gap(gap) => record_gap(deployment, machine, gap),
+        Observation::SdkOutput { process, bytes } => {
+            deployment.read_sdk_output(machine, &mut buffers.borrow_mut(), process, bytes);
+        }
         Observation::Progress => deployment.alert(),
         _ => {}
     }

@@ -2,17 +2,25 @@
 
 use std::io;
 use std::path::Path;
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
 use contract::NodeId;
-use futures::future::{LocalBoxFuture, select_all};
-use process::{Command, DATA, Exit};
-use program::time::sleep;
+use futures::future::{Either, LocalBoxFuture, join_all, select, select_all};
+use process::{Command, DATA, Exit, StopSignal};
+use program::time::{Instant, sleep, timeout};
 
 use super::deployment::Deployment;
-use super::machine::{GuestMachine, GuestProcess};
-use super::model::{ExpectedExit, Readiness, Stage};
+use super::machine::{GuestMachine, GuestProcess, await_last_lines};
+use super::model::{Process, Stage};
+use super::readiness;
+use crate::spec::{ExitPolicy, SignalName};
+
+/// The pause before a process starts again. It is systemd's default `RestartSec` (systemd.service(5)).
+const RESTART_PAUSE: Duration = Duration::from_millis(100);
+/// The pause doubles up to this while a process keeps failing sooner, because each start takes much real time.
+const RESTART_PAUSE_MAX: Duration = Duration::from_millis(1600);
 
 /// Talks to the main process of each node through its standard input and output.
 pub(crate) trait Console {
@@ -26,38 +34,72 @@ pub(crate) trait Console {
 }
 
 /// One boot of a node. Each error is the reason why the node stops.
-struct Boot {
-    deployment: Rc<Deployment>,
+struct Boot<'a> {
+    deployment: &'a Deployment,
     node: NodeId,
     version: usize,
     console: Option<Rc<dyn Console>>,
-    running: Vec<RunningProcess>,
+    running: Vec<RunningProcess<'a>>,
+    restart_pause: Duration,
     machine: GuestMachine,
 }
 
-struct RunningProcess {
+struct RunningProcess<'a> {
+    process: &'a Process,
     guest: Rc<GuestProcess>,
     program: String,
-    expected: ExpectedExit,
+    started: Instant,
 }
 
-/// Runs one version of a node, until a process ends that should not. The error says how.
+/// Runs one version of a node, until a process ends that should not, or it is asked to stop. The error says how.
 pub(crate) async fn run(
     deployment: Rc<Deployment>,
     node: NodeId,
     version: usize,
     console: Option<Rc<dyn Console>>,
 ) -> Result<(), String> {
-    let mapped = deployment.node(node).mapped.clone();
-    let machine = GuestMachine::boot(&deployment, mapped).await;
-    deployment.node(node).linux = Rc::downgrade(&machine.linux);
-    let mut boot = Boot { deployment, node, version, console, running: Vec::new(), machine };
+    let mut boot = Boot { version, console, ..Boot::begin(&deployment, node).await };
+    let needs_probes = deployment.has_start_up || deployment.node(node).status.is_awaited;
+    if needs_probes {
+        readiness::watch(&boot.machine, node).await;
+    }
     boot.prepare().await?;
-    boot.start(Stage::Serving).await?;
+    for process in boot.processes(Stage::Serving) {
+        boot.serve(process).await;
+    }
+    if needs_probes {
+        deployment.announce();
+    }
     boot.await_exits().await
 }
 
-impl Boot {
+/// Boots a node that has no processes of its own, and writes its files.
+pub(crate) async fn boot_bare(deployment: &Rc<Deployment>, node: NodeId) -> Result<GuestMachine, String> {
+    let mut boot = Boot::begin(deployment, node).await;
+    boot.prepare().await?;
+    Ok(boot.machine)
+}
+
+impl<'a> Boot<'a> {
+    async fn begin(deployment: &'a Rc<Deployment>, node: NodeId) -> Self {
+        let mapped = deployment.node(node).mapped.clone();
+        let machine = GuestMachine::boot(deployment, mapped).await;
+        deployment.node(node).linux = Rc::downgrade(&machine.linux);
+        Self {
+            deployment,
+            node,
+            version: 0,
+            console: None,
+            running: Vec::new(),
+            restart_pause: RESTART_PAUSE,
+            machine,
+        }
+    }
+
+    fn processes(&self, stage: Stage) -> impl Iterator<Item = &'a Process> + use<'a> {
+        self.deployment.expander.service(self.node).processes.iter().filter(move |it| it.stage == stage)
+    }
+
     /// Writes the node's files, and sets up an empty disk. A set-up that a fault interrupts starts again from nothing.
     async fn prepare(&mut self) -> Result<(), String> {
         let was_set_up = self.deployment.node(self.node).is_set_up;
@@ -69,7 +111,15 @@ impl Boot {
         self.deployment.node(self.node).is_set_up = false;
         self.machine.linux.erase_disk().await.map_err(failed)?;
         self.write_files(|_| true).await?;
-        self.start(Stage::SetUp).await?;
+        for process in self.processes(Stage::SetUp) {
+            let running = self.start(process).await;
+            // A process that reads its input would otherwise never end.
+            running.guest.child.stdin.close();
+            let exit = running.guest.child.wait().await;
+            if exit != Exit::Status(0) {
+                return Err(self.fail(&running, exit).await);
+            }
+        }
         self.machine.linux.sync_disk().await.map_err(failed)?;
         self.deployment.node(self.node).is_set_up = true;
         Ok(())
@@ -83,46 +133,96 @@ impl Boot {
         Ok(())
     }
 
-    /// Starts the processes of a stage in order, each when the one before it is ready.
-    async fn start(&mut self, stage: Stage) -> Result<(), String> {
-        let expander = &self.deployment.expander;
-        for process in expander.service(self.node).processes.iter().filter(|process| process.stage == stage) {
-            let command = expander.command(process.command(self.version), self.node);
-            let guest = match self.console.clone().filter(|_| process.is_main) {
-                Some(console) => console.start(self.node, &self.machine, &command).await,
-                None => self.machine.start(&command, false).await,
-            };
-            let running = RunningProcess { guest, program: command.program, expected: process.exit };
-            match process.readiness {
-                Readiness::Start => self.running.push(running),
-                Readiness::Exit => {
-                    // A process that reads its input would otherwise never end.
-                    running.guest.child.stdin.close();
-                    let exit = running.guest.child.wait().await;
-                    self.judge_exit(&running, exit).await?;
-                }
-            }
-        }
-        Ok(())
+    async fn start(&self, process: &'a Process) -> RunningProcess<'a> {
+        let is_first_start = !self.deployment.node(self.node).status.has_ever_run;
+        let command =
+            self.deployment.expander.command(&process.command(self.version, is_first_start), self.node);
+        let guest = match self.console.clone().filter(|_| process.is_main) {
+            Some(console) => console.start(self.node, &self.machine, &command).await,
+            None => self.machine.start(&command, false).await,
+        };
+        RunningProcess { process, guest, program: command.program, started: Instant::now() }
+    }
+
+    async fn serve(&mut self, process: &'a Process) {
+        let running = self.start(process).await;
+        self.running.push(running);
+        let status = &mut self.deployment.node(self.node).status;
+        status.is_running = !status.is_stopping;
+        status.has_ever_run = true;
     }
 
     async fn await_exits(&mut self) -> Result<(), String> {
-        while !self.running.is_empty() {
-            let exits = self.running.iter().map(|process| Box::pin(process.guest.child.wait()));
-            let (exit, index, _) = select_all(exits).await;
-            self.judge_exit(&self.running[index], exit).await?;
-            self.running.remove(index);
+        while let Some((exit, index)) = self.next_exit().await {
+            let ended = self.running.remove(index);
+            match (ended.process.on_exit, exit) {
+                (ExitPolicy::MaySucceed | ExitPolicy::RestartOnFailure, Exit::Status(0)) => {
+                    self.deployment.node(self.node).status.has_completed = true;
+                }
+                (ExitPolicy::RestartOnFailure | ExitPolicy::RestartAlways, _) => {
+                    self.restart(&ended, exit).await
+                }
+                (ExitPolicy::Never | ExitPolicy::MaySucceed, _) => return Err(self.fail(&ended, exit).await),
+            }
         }
-        Ok(())
+        self.stop().await;
+        Err("it was asked to".to_owned())
     }
 
-    async fn judge_exit(&self, process: &RunningProcess, exit: Exit) -> Result<(), String> {
-        if let (ExpectedExit::Success, Exit::Status(0)) = (process.expected, exit) {
-            return Ok(());
+    /// The next exit, with the index of its process. `None` if the node is asked to stop first.
+    async fn next_exit(&self) -> Option<(Exit, usize)> {
+        let asked = pin!(self.deployment.until(|| self.deployment.node(self.node).status.is_stopping));
+        if self.running.is_empty() {
+            asked.await;
+            return None;
         }
-        // The last lines of its output are still in their pipes.
-        sleep(Duration::from_micros(1)).await;
-        self.deployment.node(self.node).exit = Some((self.deployment.now(), exit));
-        Err(format!("{} {exit}", process.program.rsplit('/').next().unwrap_or_default()))
+        let exits = select_all(self.running.iter().map(|process| Box::pin(process.guest.child.wait())));
+        match select(asked, exits).await {
+            Either::Left(_) => None,
+            Either::Right(((exit, index, _), _)) => Some((exit, index)),
+        }
+    }
+
+    /// Starts a process again on the same machine, as systemd would.
+    async fn restart(&mut self, ended: &RunningProcess<'a>, exit: Exit) {
+        self.machine.linux.kill(&ended.guest.child);
+        await_last_lines().await;
+        self.deployment.node(self.node).status.stop_running();
+        let what = format!("restarts its process, which {exit}");
+        self.deployment.output.mark(self.deployment.now(), self.node.into(), what);
+        program::sometimes("process-restarted");
+        if ended.started.elapsed() > RESTART_PAUSE_MAX {
+            self.restart_pause = RESTART_PAUSE;
+        }
+        sleep(self.restart_pause).await;
+        self.restart_pause = RESTART_PAUSE_MAX.min(self.restart_pause * 2);
+        self.serve(ended.process).await;
+        self.deployment.announce();
+    }
+
+    /// Signals all processes, and gives them time to end. The nemesis then kills the rest.
+    async fn stop(&self) {
+        let rules = &self.deployment.expander.service(self.node).rules;
+        let signal = match rules.stop_signal {
+            SignalName::Term => StopSignal::Terminate,
+            SignalName::Int => StopSignal::Interrupt,
+            SignalName::Quit => StopSignal::Quit,
+        };
+        let linux = &self.machine.linux;
+        for running in &self.running {
+            linux.signal(&running.guest.child, signal);
+        }
+        let ends = join_all(self.running.iter().map(|running| linux.wait_for_group(&running.guest.child)));
+        let is_in_time = timeout(rules.stop_timeout, ends).await.is_ok();
+        program::sometimes(if is_in_time { "stopped-gracefully" } else { "stop-timed-out" });
+        await_last_lines().await;
+    }
+
+    async fn fail(&self, process: &RunningProcess<'_>, exit: Exit) -> String {
+        await_last_lines().await;
+        let mut state = self.deployment.node(self.node);
+        state.exit = Some((self.deployment.now(), exit));
+        state.status.stop_running();
+        format!("{} {exit}", process.program.rsplit('/').next().unwrap_or_default())
     }
 }

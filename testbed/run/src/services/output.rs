@@ -8,7 +8,7 @@ use std::rc::Rc;
 use contract::{Address, ClientId, Time};
 use program::Node;
 use regex_lite::Regex;
-use timeline::{Recorder, What};
+use timeline::{NodeNames, Recorder, What};
 
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
@@ -16,7 +16,7 @@ use super::reports;
 use crate::hash::mix_bytes;
 use crate::report::limit::{Exceeded, GuestResource};
 use crate::report::{Ending, Violation, lasting};
-use crate::spec::OutputPatterns;
+use crate::spec::{CommandSpec, ServiceSpec};
 use crate::text::shown;
 
 /// The output of one machine in a whole run.
@@ -37,7 +37,10 @@ pub(crate) struct OutputLog {
     follower: Option<Regex>,
     fail: Vec<Regex>,
     sometimes: Vec<(&'static str, Regex)>,
+    /// The patterns of the services' probes.
+    awaited: Vec<Regex>,
     control_sequence: Regex,
+    names: NodeNames,
     /// The latest term that any node has led. A pattern without a group counts elections instead.
     term: Cell<u64>,
     keeps_all: bool,
@@ -56,7 +59,8 @@ struct MachineOutput {
 }
 
 impl OutputLog {
-    pub(crate) fn new(patterns: &OutputPatterns, keeps_all: bool, recorder: Recorder) -> Self {
+    pub(crate) fn new(commands: &CommandSpec, keeps_all: bool, recorder: Recorder) -> Self {
+        let patterns = &commands.output;
         let compile =
             |pattern: &String| Regex::new(pattern).expect("patterns are checked when they are read");
         Self {
@@ -68,6 +72,8 @@ impl OutputLog {
                 .iter()
                 .map(|(name, pattern)| (lasting(name), compile(pattern)))
                 .collect(),
+            awaited: commands.services.iter().flat_map(ServiceSpec::awaited_lines).map(compile).collect(),
+            names: commands.node_names(),
             control_sequence: Regex::new(CONTROL_SEQUENCE).expect("the constant is a regular expression"),
             term: Cell::new(0),
             keeps_all,
@@ -77,7 +83,7 @@ impl OutputLog {
     }
 
     /// Whether a line may affect the run, so that it must not wait in a program's buffer.
-    pub(super) fn has_patterns(&self) -> bool {
+    pub(crate) fn has_patterns(&self) -> bool {
         self.leader.is_some()
             || self.follower.is_some()
             || !self.fail.is_empty()
@@ -95,29 +101,27 @@ impl OutputLog {
         self.machines.borrow_mut().entry(machine).or_default().excerpt.expect_error();
     }
 
-    /// Adds the last lines of a machine to a violation, and its earlier errors. Only those since its latest start become
-    /// subjects.
+    /// See [`Excerpt::add_to`].
     pub(crate) fn add_last_lines(&self, machine: Address, violation: &mut Violation) {
-        let machines = self.machines.borrow();
-        let Some(MachineOutput { excerpt, bytes: 1.., .. }) = machines.get(&machine) else {
-            return violation.evidence.push(format!("{machine} printed nothing"));
-        };
-        let indented = |line: &String| format!("  {line}");
-        if !excerpt.earlier_errors().is_empty() {
-            violation.evidence.push(format!("earlier output of {machine} that may be errors:"));
-            violation.evidence.extend(excerpt.earlier_errors().iter().map(indented));
-        }
-        violation.evidence.push(format!("the last output of {machine}:"));
-        violation.evidence.extend(excerpt.last_lines().map(indented));
-        violation.subjects.output.extend(excerpt.since_start().cloned());
+        self.machines
+            .borrow_mut()
+            .entry(machine)
+            .or_default()
+            .excerpt
+            .add_to(violation, &self.names.of(machine));
     }
 
     pub(crate) fn last_line(&self, machine: Address) -> Option<String> {
-        self.machines.borrow().get(&machine)?.excerpt.last_lines().next_back().cloned()
+        self.machines.borrow().get(&machine)?.excerpt.last_line().map(str::to_owned)
+    }
+
+    /// Records a step that a story must not leave out. The text follows the machine's name in a sentence.
+    pub(crate) fn mark(&self, at: Time, machine: Address, text: String) {
+        self.recorder.with(|timeline| timeline.push(at, Some(machine), What::Prompt(Rc::new(text))));
     }
 
     /// Some programs colour their output for any terminal, which must not hide a line from a pattern.
-    fn without_colours<'a>(&self, line: &'a str) -> Cow<'a, str> {
+    pub(super) fn without_colours<'a>(&self, line: &'a str) -> Cow<'a, str> {
         if line.contains('\x1b') { self.control_sequence.replace_all(line, "") } else { line.into() }
     }
 
@@ -154,33 +158,43 @@ impl OutputLog {
     }
 }
 
+fn address(node: &Node) -> Address {
+    node.id().map_or(ClientId(node.number()).into(), Address::Node)
+}
+
 impl Deployment {
+    /// Adds a line to a machine's output, without giving it a meaning.
+    pub(super) fn log(&self, node: &Node, line: &str) {
+        let machine = address(node);
+        let logged = || What::Log(Rc::new(shown(line)));
+        self.output.recorder.with(|timeline| timeline.push(self.now(), Some(machine), logged()));
+        if self.output.store(machine, self.now(), line) > OUTPUT_BYTES_MAX {
+            let resource = GuestResource::Output;
+            self.end_at_limit(Exceeded::Guest { machine, resource, most: OUTPUT_BYTES_MAX });
+        }
+    }
+
     /// Records a line that a guest has printed, and acts on the patterns that it matches.
     pub(crate) fn record_line(&self, node: &Node, printed: &str) {
-        let line = &*self.output.without_colours(printed);
-        let (machine, output) =
-            (node.id().map_or(ClientId(node.number()).into(), Address::Node), &self.output);
+        let output = &self.output;
+        let line = &*output.without_colours(printed);
+        let machine = address(node);
         node.note(&[mix_bytes(0, line.as_bytes())], || format!("prints {}", shown(line)));
         match reports::pass_on(node, line) {
             // The timeline shows a report's meaning, and a node's last output should not drown in them.
             Ok(true) => return,
             Ok(false) => {}
-            Err(why) => self
-                .end(Ending::BadInput(format!("{node} printed an invalid report: {why}: {}", shown(line)))),
+            Err(why) => {
+                let name = output.names.of(machine);
+                self.end(Ending::BadInput(format!(
+                    "{name} printed an invalid report: {why}: {}",
+                    shown(line)
+                )));
+            }
         }
-        output
-            .recorder
-            .with(|timeline| timeline.push(self.now(), Some(machine), What::Log(Rc::new(shown(line)))));
-        if output.store(machine, self.now(), line) > OUTPUT_BYTES_MAX {
-            self.end_at_limit(Exceeded::Guest {
-                machine,
-                resource: GuestResource::Output,
-                most: OUTPUT_BYTES_MAX,
-            });
-        }
-        if node.id().is_none() {
-            return;
-        }
+        self.log(node, line);
+        // Clients and tests may quote the nodes' errors.
+        let Some(id) = node.id().filter(|id| self.expander.commands.test_on(*id).is_none()) else { return };
         output.report_role(node, machine, line);
         // A pattern may also ask for a colour.
         let matches =
@@ -190,9 +204,12 @@ impl Deployment {
             .iter()
             .filter(|(_, pattern)| matches(pattern))
             .for_each(|(name, _)| program::sometimes(name));
+        for pattern in output.awaited.iter().filter(|pattern| matches(pattern)) {
+            self.node(id).status.printed.insert(pattern.to_string());
+        }
         if let Some(pattern) = output.fail.iter().find(|pattern| matches(pattern)) {
-            let message = format!("{node} printed: {}", shown(line));
-            let mut violation = Violation::new("output", message).with_shape(pattern).with_nodes(node.id());
+            let message = format!("{} printed: {}", output.names.of(machine), shown(line));
+            let mut violation = Violation::new("output", message).with_shape(pattern).with_nodes([id]);
             output.add_last_lines(machine, &mut violation);
             self.end(Ending::Violation(violation));
         }

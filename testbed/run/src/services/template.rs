@@ -1,9 +1,12 @@
-//! Texts with placeholders: `{address}`, and `{nodes|,|{name}:80}` to join a pattern over the nodes.
+//! Texts with placeholders: `{address}`, and `{nodes|,|{name}:80}` to join a pattern over the nodes. The name of a
+//! service in place of `nodes` joins it over that service's replicas.
 //!
 //! Only a name in braces is a placeholder, so JSON and `${VARIABLE}` stay as they are. `{{id}}` stands for `{id}`.
 
 use contract::NodeId;
 use program::ip_of;
+
+use crate::spec::CommandSpec;
 
 /// The placeholders that describe a node. Within a join, they describe each node in turn.
 pub const NODE_PLACEHOLDERS: [&str; 3] = ["id", "name", "address"];
@@ -42,7 +45,70 @@ pub enum TemplateError {
 enum Part {
     Text(String),
     Placeholder(String),
-    Join { skips_own: bool, separator: String, pattern: Vec<Part> },
+    Join { over: JoinRange, separator: String, pattern: Vec<Part> },
+}
+
+#[derive(Clone, Debug)]
+enum JoinRange {
+    Nodes,
+    Others,
+    Service(String),
+}
+
+/// The names that a template may use, beside [`NODE_PLACEHOLDERS`].
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Vocabulary<'a> {
+    /// The further placeholders.
+    pub values: Vec<&'a str>,
+    /// The services over which it may join.
+    pub services: Vec<&'a str>,
+}
+
+impl<'a> Vocabulary<'a> {
+    fn of_values(values: &[&'a str]) -> Self {
+        Self { values: values.to_vec(), services: Vec::new() }
+    }
+
+    /// That of a run with these keys of `cluster.options`.
+    pub(crate) fn of_run(options: impl IntoIterator<Item = &'a String>, commands: &'a CommandSpec) -> Self {
+        let services = commands.services.iter().map(|service| service.name.as_str());
+        Self { values: placeholders(options), services: services.collect() }
+    }
+
+    fn join_range(&self, name: &str) -> Option<JoinRange> {
+        match name {
+            "nodes" => Some(JoinRange::Nodes),
+            "others" => Some(JoinRange::Others),
+            _ => self.services.contains(&name).then(|| JoinRange::Service(name.to_owned())),
+        }
+    }
+}
+
+/// The nodes that placeholders describe.
+pub(crate) trait Layout {
+    /// The value of `{id}`.
+    fn number(&self, node: NodeId) -> u16;
+    fn name(&self, node: NodeId) -> String;
+    /// The replicas of a service, or else the nodes of the same kind as `own`.
+    fn members(&self, service: Option<&str>, own: NodeId) -> Vec<NodeId>;
+}
+
+/// So many nodes without names. It stands in for a run while a template is checked.
+struct SampleCluster(u16);
+
+impl Layout for SampleCluster {
+    fn number(&self, node: NodeId) -> u16 {
+        node.0
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        node.to_string()
+    }
+
+    fn members(&self, _: Option<&str>, _: NodeId) -> Vec<NodeId> {
+        (1..=self.0).map(NodeId).collect()
+    }
 }
 
 /// A parsed template.
@@ -53,7 +119,7 @@ pub struct Template(Vec<Part>);
 #[derive(Clone, Copy)]
 pub(crate) struct Bindings<'a> {
     pub(crate) node: NodeId,
-    pub(crate) nodes: u16,
+    pub(crate) layout: &'a dyn Layout,
     /// Every placeholder that does not describe a node.
     pub(crate) value: &'a dyn Fn(&str) -> String,
 }
@@ -63,7 +129,15 @@ impl Template {
     ///
     /// # Errors
     /// If it has another placeholder, or a malformed join.
-    pub fn parse(mut text: &str, known: &[&str]) -> Result<Self, TemplateError> {
+    pub fn parse(text: &str, known: &[&str]) -> Result<Self, TemplateError> {
+        Self::parse_with(text, &Vocabulary::of_values(known))
+    }
+
+    /// Like [`Template::parse`], for a text that may name services.
+    ///
+    /// # Errors
+    /// As [`Template::parse`].
+    pub fn parse_with(mut text: &str, known: &Vocabulary<'_>) -> Result<Self, TemplateError> {
         parts(&mut text, known, false).map(Self)
     }
 
@@ -72,14 +146,23 @@ impl Template {
     /// # Errors
     /// As [`Template::parse`], and if it is empty or needs a shell.
     pub fn parse_command(text: &str, known: &[&str]) -> Result<Self, TemplateError> {
-        let template = Self::parse(text, known)?;
+        Self::parse_command_with(text, &Vocabulary::of_values(known))
+    }
+
+    /// Like [`Template::parse_command`], for a command that may name services.
+    ///
+    /// # Errors
+    /// As [`Template::parse_command`].
+    pub fn parse_command_with(text: &str, known: &Vocabulary<'_>) -> Result<Self, TemplateError> {
+        let template = Self::parse_with(text, known)?;
         if text.contains(VALUE_MARK) {
             return Err(TemplateError::OpenQuote);
         }
         // The number of nodes decides how often the quotes of a join repeat, so an even and an odd one are tried.
         for nodes in 1..=3 {
+            let layout = &SampleCluster(nodes);
             let words =
-                template.words(Bindings { node: NodeId(1), nodes, value: &|_| "value".to_owned() })?;
+                template.words(Bindings { node: NodeId(1), layout, value: &|_| "value".to_owned() })?;
             let is_assignment =
                 |word: &&String| word.split_once('=').is_some_and(|(name, _)| !name.contains('/'));
             let is_operator = |word: &&String| {
@@ -96,7 +179,8 @@ impl Template {
     /// The placeholders that it uses, apart from [`NODE_PLACEHOLDERS`].
     pub fn placeholders(&self) -> Vec<String> {
         let mut names = Vec::new();
-        render(&self.0, Bindings { node: NodeId(1), nodes: 2, value: &|_| String::new() }, &mut |name| {
+        let bindings = Bindings { node: NodeId(1), layout: &SampleCluster(2), value: &|_| String::new() };
+        render(&self.0, bindings, &mut |name| {
             names.push(name.to_owned());
             String::new()
         });
@@ -136,7 +220,7 @@ fn name_before<'a>(text: &'a str, end: &str) -> Option<&'a str> {
 }
 
 /// Parses up to the end of the text, or up to the brace that closes a join.
-fn parts(rest: &mut &str, known: &[&str], is_in_join: bool) -> Result<Vec<Part>, TemplateError> {
+fn parts(rest: &mut &str, known: &Vocabulary<'_>, is_in_join: bool) -> Result<Vec<Part>, TemplateError> {
     let (mut all, mut text, mut open_braces) = (Vec::new(), String::new(), 0);
     while let Some(next) = rest.chars().next() {
         *rest = &rest[next.len_utf8()..];
@@ -147,20 +231,19 @@ fn parts(rest: &mut &str, known: &[&str], is_in_join: bool) -> Result<Vec<Part>,
             text += &format!("{{{name}}}");
             *rest = &rest[name.len() + 3..];
         } else if let Some(name) = name_before(rest, "}").filter(|_| opens) {
-            if !NODE_PLACEHOLDERS.contains(&name) && !known.contains(&name) {
+            if !NODE_PLACEHOLDERS.contains(&name) && !known.values.contains(&name) {
                 return Err(TemplateError::UnknownPlaceholder(name.to_owned()));
             }
             all.extend([Part::Text(std::mem::take(&mut text)), Part::Placeholder(name.to_owned())]);
             *rest = &rest[name.len() + 1..];
-        } else if let Some(name @ ("nodes" | "others")) = name_before(rest, "|").filter(|_| opens) {
+        } else if let Some(name) = name_before(rest, "|").filter(|_| opens)
+            && let Some(over) = known.join_range(name)
+        {
             let split = rest[name.len() + 1..].split_once('|').filter(|_| !is_in_join);
             let (separator, pattern) = split.ok_or(TemplateError::BadJoin)?;
             *rest = pattern;
             let (separator, pattern) = (separator.to_owned(), parts(rest, known, true)?);
-            all.extend([
-                Part::Text(std::mem::take(&mut text)),
-                Part::Join { skips_own: name == "others", separator, pattern },
-            ]);
+            all.extend([Part::Text(std::mem::take(&mut text)), Part::Join { over, separator, pattern }]);
         } else if next == '}' && is_in_join && open_braces == 0 {
             all.push(Part::Text(text));
             return Ok(all);
@@ -178,15 +261,17 @@ fn render(parts: &[Part], bindings: Bindings<'_>, value: &mut dyn FnMut(&str) ->
     let text = |part: &Part| match part {
         Part::Text(text) => text.clone(),
         Part::Placeholder(name) => match name.as_str() {
-            "id" => own.0.to_string(),
-            "name" => own.to_string(),
+            "id" => bindings.layout.number(own).to_string(),
+            "name" => bindings.layout.name(own),
             "address" => ip_of(own.into()).to_string(),
             other => value(other),
         },
-        Part::Join { skips_own, separator, pattern } => {
-            let nodes = (1..=bindings.nodes).map(NodeId).filter(|node| !(*skips_own && *node == own));
-            Vec::from_iter(nodes.map(|node| render(pattern, Bindings { node, ..bindings }, value)))
-                .join(separator)
+        Part::Join { over, separator, pattern } => {
+            let service = if let JoinRange::Service(name) = over { Some(name.as_str()) } else { None };
+            let mut nodes = bindings.layout.members(service, own);
+            nodes.retain(|node| !matches!(over, JoinRange::Others) || *node != own);
+            let texts = nodes.into_iter().map(|node| render(pattern, Bindings { node, ..bindings }, value));
+            Vec::from_iter(texts).join(separator)
         }
     };
     parts.iter().map(text).collect()
@@ -200,7 +285,7 @@ mod tests {
     use super::*;
 
     const SECOND_OF_THREE: Bindings<'_> =
-        Bindings { node: NodeId(2), nodes: 3, value: &|_| "it's a {id}".to_owned() };
+        Bindings { node: NodeId(2), layout: &SampleCluster(3), value: &|_| "it's a {id}".to_owned() };
 
     #[test]
     fn placeholders_and_joins_are_filled_and_other_braces_stay() {
@@ -243,7 +328,7 @@ mod tests {
             parsed += 1;
             for nodes in 4..=5 {
                 assert!(
-                    template.words(Bindings { nodes, ..SECOND_OF_THREE }).is_ok(),
+                    template.words(Bindings { layout: &SampleCluster(nodes), ..SECOND_OF_THREE }).is_ok(),
                     "{text:?} on {nodes} nodes"
                 );
             }

@@ -11,6 +11,7 @@ use contract::kv::{Op, Ret};
 use contract::{Bytes, NodeId, Time};
 use process::DATA;
 use sim::DiskEntry;
+use timeline::NodeNames;
 
 use crate::report::{DataLoss, LossCause, Violation};
 use crate::spec::RunSpec;
@@ -87,6 +88,7 @@ struct Loss {
 
 pub(crate) struct WriteLedger {
     quorum: usize,
+    names: NodeNames,
     /// The name of the disks' rules.
     model: &'static str,
     is_ext4: bool,
@@ -114,7 +116,8 @@ fn label(op: &Op) -> Option<&[u8]> {
 impl WriteLedger {
     pub(crate) fn new(spec: &RunSpec) -> Self {
         Self {
-            quorum: usize::from(spec.world.nodes / 2 + 1),
+            quorum: spec.served_nodes().len() / 2 + 1,
+            names: spec.node_names(),
             model: spec.settings.persistence_name(spec.world.disk.persistence),
             is_ext4: spec.settings.is_ext4(spec.world.disk.persistence),
             nodes: BTreeMap::new(),
@@ -343,7 +346,7 @@ impl WriteLedger {
                 None => "a power loss undid this, which may be the cause:".to_owned(),
             };
             violation.evidence.push(heading);
-            violation.evidence.extend(loss.sentences.iter().map(|sentence| format!("  {sentence}")));
+            violation.evidence.extend(loss.sentences.iter().map(|it| format!("  {}", self.names.reword(it))));
             let is_acknowledged = write.is_some_and(|write| write.acknowledged.is_some());
             violation.subjects.losses.push(DataLoss { is_acknowledged, ..loss.data.clone() });
         }

@@ -54,16 +54,15 @@ impl Arrivals {
         }));
         branches_left.extend(quiet.into_iter().map(|branch| Branch { pace: 1.0, ..branch }));
         branches_left.reverse();
-        let (preloads, start) = (spec.preloads_of(me), Time::ZERO + spec.preload());
         Self {
             me,
             draws: draws(spec.seed, me),
             mean_gap: mean_gap(spec, workload),
             has_rounds: spec.workloads[workload].kind == SqlSpec::HERMITAGE,
             pace: 1.0,
-            latest: Time::ZERO,
-            preloads,
-            start,
+            latest: spec.load_start,
+            preloads: spec.preloads_of(me),
+            start: spec.load_start + spec.preload(),
             branches_left,
         }
     }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use super::ClientProtocol;
+use super::{ClientProtocol, OperatorSpec, ServiceSpec, TestSpec};
 
 /// Unmodified programs as the system under test.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -25,6 +25,15 @@ pub struct CommandSpec {
     pub client: ClientSpec,
     /// The meaning of the nodes' output.
     pub output: OutputPatterns,
+    /// The named services. If there are any, their replicas are the nodes.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub services: Vec<ServiceSpec>,
+    /// The user's own test.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub test: Option<TestSpec>,
+    /// The operator's commands, by their names.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub operators: BTreeMap<String, OperatorSpec>,
 }
 
 impl CommandSpec {
@@ -34,22 +43,35 @@ impl CommandSpec {
     }
 
     fn all_nodes(&self) -> impl Iterator<Item = &NodeCommands> {
-        [&self.usual].into_iter().chain(self.of_nodes.values())
+        let replicas =
+            self.services.iter().flat_map(|it| [&it.usual].into_iter().chain(it.of_replicas.values()));
+        [&self.usual].into_iter().chain(self.of_nodes.values()).chain(replicas)
     }
 
     /// The most versions that any node has.
     pub fn versions(&self) -> usize {
-        self.all_nodes().map(|node| node.versions.len()).max().unwrap_or(0)
+        self.all_nodes().map(|node| node.versions.len()).max().unwrap_or(0).max(self.test.iter().len())
     }
 
-    /// Every command that a run may execute.
+    /// Every command that a run may execute, but for those in the [test's folder](TestSpec::folder).
     pub fn commands(&self) -> impl Iterator<Item = &String> {
-        self.all_nodes().flat_map(NodeCommands::commands).chain(&self.client.command)
+        self.all_nodes()
+            .flat_map(NodeCommands::commands)
+            .chain(self.services.iter().flat_map(ServiceSpec::steps))
+            .chain(self.test.iter().flat_map(TestSpec::commands))
+            .chain(self.operators.values().map(|operator| &operator.command))
+            .chain(&self.client.command)
     }
 
     /// Every variable and every file. They can make a harmless command do anything.
     pub fn variables_and_files(&self) -> impl Iterator<Item = (&String, &String)> {
-        self.all_nodes().flat_map(|node| node.environment.iter().chain(&node.files))
+        let of_test = self.test.iter().flat_map(|test| test.environment.iter().chain(&test.files));
+        self.all_nodes().flat_map(|node| node.environment.iter().chain(&node.files)).chain(of_test)
+    }
+
+    /// The words that some command gets at its first start.
+    pub fn first_flags(&self) -> impl Iterator<Item = &String> {
+        self.all_nodes().filter_map(|node| node.first_flags.as_ref())
     }
 }
 
@@ -67,6 +89,9 @@ pub struct NodeCommands {
     pub environment: BTreeMap<String, String>,
     /// The content of files, by their paths.
     pub files: BTreeMap<String, String>,
+    /// The words that follow the main command at its first start.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_flags: Option<String>,
 }
 
 impl NodeCommands {
@@ -92,6 +117,9 @@ pub struct ClientSpec {
     pub headers: BTreeMap<String, String>,
     /// Whether HTTP carries keys and values in Base64.
     pub is_base64: bool,
+    /// The service that the clients talk to.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub service: Option<String>,
 }
 
 /// The HTTP request of one operation.

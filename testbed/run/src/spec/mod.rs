@@ -7,7 +7,9 @@
 pub mod arrivals;
 mod commands;
 mod engine;
+mod exposure;
 mod keys;
+mod layout;
 mod maelstrom;
 mod placement;
 pub mod plan;
@@ -16,7 +18,9 @@ mod read_back;
 mod recovery;
 pub mod saved;
 mod schedule;
+mod services;
 mod sql;
+mod test;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -30,6 +34,7 @@ use sim::config::{WorldConfig, WorldSettings};
 
 pub use self::commands::{ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
 pub use self::engine::EngineSpec;
+pub use self::exposure::{Exposure, FaultDetails};
 pub use self::keys::{KeyAccess, KeyDistribution};
 pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload, Topology};
 pub use self::placement::PlacementSpec;
@@ -41,13 +46,18 @@ pub use self::protocols::ClientProtocol;
 pub use self::read_back::ReadBackSpec;
 pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
+pub use self::services::{ExitPolicy, OperatorSpec, Probe, ServiceSpec, SignalName};
 pub use self::sql::SqlSpec;
+pub use self::test::TestSpec;
 use crate::measure::Expectation;
 
 /// The usual warm-up is a quarter of the run, but at most this long.
 const WARM_UP_MAX: Duration = Duration::from_secs(1);
 
 /// The description of one run.
+///
+/// With a [start-up](RunSpec::has_start_up), its times count from the start of the load. Those of a result always count
+/// from the start of the run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RunSpec {
@@ -66,7 +76,7 @@ pub struct RunSpec {
     /// Further settings of the world, such as a shared machine.
     #[serde(default)]
     pub settings: WorldSettings,
-    /// The workloads: at least one.
+    /// The workloads: at least one, unless the run has no clients.
     pub workloads: Vec<WorkloadPlan>,
     /// How each workload chooses its keys. A missing entry is the default.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -98,6 +108,9 @@ pub struct RunSpec {
     /// The clients that faults strike besides their nodes, by the faults' [`origin`](crate::spec::plan::origin).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub client_targets: BTreeMap<String, ClientGroups>,
+    /// The further keys of faults, by their [`origin`](crate::spec::plan::origin).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub fault_details: BTreeMap<String, FaultDetails>,
     /// The fault limit.
     #[serde(default)]
     pub limits: Limits,
@@ -110,6 +123,12 @@ pub struct RunSpec {
     /// Whether clients stop abandoning transactions when the quiet tail begins.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_quiet_tail: bool,
+    /// Whether commands get the variables that make Antithesis's SDKs report to the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub takes_assertions: bool,
+    /// Whether the `PATH` of commands has the user's virtual environment, and the folders of the run's other programs.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub extends_path: bool,
     /// The nodes of each zone. An unlisted node forms its own zone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<Vec<NodeId>>,
@@ -143,6 +162,9 @@ pub struct RunSpec {
     pub quiet_from: Time,
     /// The budget of events.
     pub events: u64,
+    /// See [`RunSpec::starting_at`].
+    #[serde(skip)]
+    pub(crate) load_start: Time,
 }
 
 /// The protocol or the program that the nodes run.
@@ -199,8 +221,13 @@ impl SystemSpec {
 }
 
 impl fmt::Display for SystemSpec {
-    /// Lists the names of all versions, or names the program of a command.
+    /// Lists the names of all versions or of all services, or names the program of a command.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if let Some(commands) = self.commands.as_ref().filter(|it| it.usual.versions.is_empty()) {
+            let services = commands.services.iter().map(|service| service.name.as_str());
+            let names = Vec::from_iter(services.chain(commands.test.as_ref().map(|_| TestSpec::NAME)));
+            return f.write_str(&names.join(", "));
+        }
         let program =
             self.commands.as_ref().and_then(|it| it.usual.versions.first()?.split_whitespace().next());
         f.write_str(program.and_then(|path| path.rsplit('/').next()).unwrap_or(&self.name))?;
@@ -239,6 +266,7 @@ impl RunSpec {
             only: None,
             schedule: Vec::new(),
             client_targets: BTreeMap::new(),
+            fault_details: BTreeMap::new(),
             limits: Limits::default(),
             zones: Vec::new(),
             founders: None,
@@ -246,6 +274,8 @@ impl RunSpec {
             spares_recovery: false,
             spares_set_up: false,
             spares_quiet_tail: false,
+            takes_assertions: false,
+            extends_path: false,
             recovery: RecoverySpec::default(),
             read_back: ReadBackSpec::default(),
             all_nodes_serve: false,
@@ -255,6 +285,7 @@ impl RunSpec {
             staleness: None,
             quiet_from: until,
             events: u64::MAX,
+            load_start: Time::ZERO,
         }
     }
 
@@ -280,7 +311,23 @@ impl RunSpec {
 
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
     pub fn has_overtime(&self) -> bool {
-        self.read_back.at_end || self.call_model().is_some()
+        self.read_back.at_end || self.call_model().is_some() || self.has_start_up()
+    }
+
+    /// Whether the load waits for services to become ready, or for a test's first commands.
+    pub fn has_start_up(&self) -> bool {
+        self.system.commands.as_ref().is_some_and(|it| !it.services.is_empty() || it.test.is_some())
+    }
+
+    /// The spec in the time of a run whose load starts at `start`.
+    pub(crate) fn starting_at(&self, start: Time) -> Self {
+        let mut spec = Self { load_start: start, ..self.clone() };
+        let of_faults = spec.schedule.iter_mut().filter_map(ScheduleEntry::time_mut);
+        let of_windows = spec.expectations.iter_mut().flat_map(|it| [&mut it.from, &mut it.until]);
+        for time in of_faults.chain(of_windows).chain([&mut spec.until, &mut spec.quiet_from]) {
+            *time = start + time.since(Time::ZERO);
+        }
+        spec
     }
 
     /// The time after which clients take no more arrivals. Without overtime, the end of the run stops them instead.
@@ -368,7 +415,7 @@ impl RunSpec {
 
     /// The end of the preload and the warm-up.
     pub fn measured_from(&self) -> Time {
-        let start = (Time::ZERO + self.preload()).min(self.until);
+        let start = (self.load_start + self.preload()).min(self.until);
         start + self.warm_up.unwrap_or_else(|| (self.until.since(start) / 4).min(WARM_UP_MAX))
     }
 }

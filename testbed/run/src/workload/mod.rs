@@ -32,7 +32,7 @@ use contract::{ClientId, Outcome, Time};
 pub use self::compat::OperationGenerator;
 pub use self::retirement::RETIRING_KINDS;
 use self::table::Family;
-pub use self::table::{WORKLOADS, call_kinds, own_operations};
+pub use self::table::{WORKLOADS, call_kinds, command_call_kinds, maelstrom_kinds, own_operations};
 use crate::history::records::SharedRecords;
 use crate::history::written::WrittenKey;
 use crate::spec::RunSpec;

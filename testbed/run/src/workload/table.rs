@@ -28,12 +28,35 @@ pub(super) enum Family {
         recorded: Option<Recorded>,
         form: TransactionForm,
     },
-    Calls {
-        create: fn(CallContext) -> CallWorkload,
-        /// The model of `seedbed check` that judges the history.
-        model: &'static str,
-    },
+    Calls(CallForm),
 }
+
+/// A workload as names and JSON values.
+#[derive(Clone, Copy)]
+pub(super) struct CallForm {
+    pub(super) create: fn(CallContext) -> CallWorkload,
+    /// The model of `seedbed check` that judges the history.
+    pub(super) model: &'static str,
+    /// Whether nodes that speak Maelstrom's protocol can serve it. A client's command can serve any.
+    has_messages: bool,
+}
+
+const fn calls(create: fn(CallContext) -> CallWorkload, model: &'static str) -> CallForm {
+    CallForm { create, model, has_messages: false }
+}
+
+const fn maelstrom(create: fn(CallContext) -> CallWorkload, model: &'static str) -> CallForm {
+    CallForm { create, model, has_messages: true }
+}
+
+/// The workloads of transactions that a client's command can serve, in the form in which it gets them.
+const TRANSACTIONS_AS_CALLS: [(&str, CallForm); 5] = [
+    ("list-append", calls(calls::transactions::lists, "list-append")),
+    ("rw-register", calls(calls::transactions::registers, "rw-register")),
+    ("write-skew", calls(calls::transactions::skew, "list-append")),
+    ("long-fork", calls(calls::transactions::fork, "list-append")),
+    ("bank", calls(calls::objects::bank, "bank")),
+];
 
 /// Whether transactions run on the keys of a store, as statements on a table, or both.
 #[derive(Clone, Copy)]
@@ -79,27 +102,36 @@ workloads! {
     "constraints" "SQL with duplicates, failing statements and reads of own writes"
         => Transactions { draw: Generator::nothing, recorded: None, form: Sql(Table::Things) };
     "echo" "Maelstrom: each request gets its payload back"
-        => Calls { create: calls::stateless::echo, model: "echo" };
+        => Calls(maelstrom(calls::stateless::echo, "echo"));
     "unique-ids" "Maelstrom: nodes generate ids that never repeat"
-        => Calls { create: calls::stateless::unique_ids, model: "unique-ids" };
+        => Calls(maelstrom(calls::stateless::unique_ids, "unique-ids"));
     "broadcast" "Maelstrom: each message reaches every node"
-        => Calls { create: calls::additions::broadcast, model: "broadcast" };
+        => Calls(maelstrom(calls::additions::broadcast, "broadcast"));
     "g-set" "Maelstrom: an eventually consistent set that only grows"
-        => Calls { create: calls::additions::set, model: "g-set" };
+        => Calls(maelstrom(calls::additions::set, "g-set"));
     "g-counter" "Maelstrom: an eventually consistent counter that only grows"
-        => Calls { create: calls::additions::growing_counter, model: "g-counter" };
+        => Calls(maelstrom(calls::additions::growing_counter, "g-counter"));
     "pn-counter" "Maelstrom: such a counter that also shrinks"
-        => Calls { create: calls::additions::counter, model: "pn-counter" };
+        => Calls(maelstrom(calls::additions::counter, "pn-counter"));
     "lin-kv" "Maelstrom: read, write and cas on linearizable keys"
-        => Calls { create: calls::register::workload, model: "lin-kv" };
+        => Calls(maelstrom(calls::register::workload, "lin-kv"));
     "txn-list-append" "Maelstrom: transactions that read lists and append to them"
-        => Calls { create: calls::transactions::lists, model: "txn-list-append" };
+        => Calls(maelstrom(calls::transactions::lists, "txn-list-append"));
     "txn-rw-register" "Maelstrom: transactions that read registers and write them"
-        => Calls { create: calls::transactions::registers, model: "txn-rw-register" };
+        => Calls(maelstrom(calls::transactions::registers, "txn-rw-register"));
     "kafka" "Maelstrom: logs by key, which clients append to and poll"
-        => Calls { create: calls::kafka::workload, model: "kafka" };
+        => Calls(maelstrom(calls::kafka::workload, "kafka"));
     "word-count" "jobs for nodes of Maelstrom, on texts in the service slow-kv"
-        => Calls { create: calls::word_count::workload, model: "word-count" };
+        => Calls(maelstrom(calls::word_count::workload, "word-count"));
+    "set" "for a client's command: adds to a set, and reads it" => Calls(calls(calls::objects::set, "set"));
+    "counter" "for a client's command: adds to a number, and reads it"
+        => Calls(calls(calls::objects::counter, "counter"));
+    "queue" "for a client's command: a queue in order, with a final drain"
+        => Calls(calls(calls::objects::queue, "queue"));
+    "unordered-queue" "for a client's command: a queue in any order, with a final drain"
+        => Calls(calls(calls::objects::queue, "unordered-queue"));
+    "log" "for a client's command: appends to a log, and reads it" => Calls(calls(calls::objects::log, "log"));
+    "lease" "for a client's command: locks that expire" => Calls(calls(calls::lease::workload, "lock"));
 }
 
 impl Family {
@@ -113,7 +145,34 @@ pub fn own_operations(kind: &str) -> Option<&'static [&'static str]> {
     if let KeyValue { operations, .. } = Family::of(kind)? { operations } else { None }
 }
 
-/// The workloads whose operations are a name and JSON values, such as Maelstrom's.
+impl CallForm {
+    /// The form of a workload, if it has no other, or if its client is a `command`.
+    pub(super) fn of(kind: &str, is_for_command: bool) -> Option<Self> {
+        match Family::of(kind)? {
+            Calls(form) => Some(form),
+            _ if is_for_command => {
+                TRANSACTIONS_AS_CALLS.iter().find(|(name, _)| *name == kind).map(|(_, it)| *it)
+            }
+            _ => None,
+        }
+    }
+}
+
+fn kinds(is_wanted: impl Fn(&str) -> bool) -> Vec<&'static str> {
+    FAMILIES.iter().map(|(name, _)| *name).filter(|name| is_wanted(name)).collect()
+}
+
+/// The workloads whose operations are always a name and JSON values, such as Maelstrom's.
 pub fn call_kinds() -> Vec<&'static str> {
-    FAMILIES.iter().filter(|(_, family)| matches!(family, Calls { .. })).map(|(name, _)| *name).collect()
+    kinds(|kind| CallForm::of(kind, false).is_some())
+}
+
+/// Those among them that nodes serve over Maelstrom's protocol.
+pub fn maelstrom_kinds() -> Vec<&'static str> {
+    kinds(|kind| CallForm::of(kind, false).is_some_and(|form| form.has_messages))
+}
+
+/// The workloads that a client's command gets as names and JSON values. It can also serve those of keys and values.
+pub fn command_call_kinds() -> Vec<&'static str> {
+    kinds(|kind| CallForm::of(kind, true).is_some())
 }

@@ -99,8 +99,9 @@ fn log(timeline: &Timeline, messages: &SentMessages<'_>, window: &[usize]) -> Op
         let at = if timeline.counts_steps { format!("step {}:", at.0) } else { format!("at {at}") };
         // In a JavaScript regex, `.` does not match line terminators.
         let text = text.replace(['\n', '\r', '\u{2028}', '\u{2029}'], " ");
-        let times: Vec<String> = clock.iter().map(|(host, time)| format!("\"{host}\":{time}")).collect();
-        log += &format!("{at} {text}\n{who} {{{}}}\n", times.join(","));
+        let name = |host: Address| timeline.names.of(host);
+        let times = Vec::from_iter(clock.iter().map(|(host, time)| format!("\"{}\":{time}", name(*host))));
+        log += &format!("{at} {text}\n{} {{{}}}\n", name(who), times.join(","));
         if log.len() > BYTES_MAX {
             return None;
         }

@@ -94,6 +94,8 @@ struct OperationColumns {
 pub(super) struct TimelineColumns {
     counts_steps: bool,
     nodes: u16,
+    /// Empty unless the nodes have names of their own.
+    node_names: Vec<String>,
     groups: usize,
     origin: u64,
     end: i64,
@@ -126,6 +128,7 @@ impl TimelineColumns {
         let mut columns = Self {
             counts_steps: timeline.counts_steps,
             nodes: timeline.nodes,
+            node_names: timeline.names.all().to_vec(),
             groups: timeline.groups(),
             origin,
             end: timeline.end.0.saturating_sub(origin) as i64,
@@ -148,7 +151,7 @@ impl TimelineColumns {
         for band in &timeline.bands {
             let (from, until) = (columns.time(band.from), band.until.map(|until| columns.time(until)));
             let lanes: Vec<usize> = band.nodes.iter().map(|node| node.slot()).collect();
-            columns.bands.push(json!({ "from": from, "until": until, "lanes": lanes, "down": band.is_down, "text": band.text }));
+            columns.bands.push(json!({ "from": from, "until": until, "lanes": lanes, "down": band.is_down, "text": timeline.names.reword(&band.text) }));
         }
         columns.blame = timeline.blame.as_ref().map(|blame| {
             let new = |index: &usize| kept.binary_search(index).ok();

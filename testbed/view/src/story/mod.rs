@@ -117,7 +117,7 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
     let step = |reaction: Reaction<'_>| Step {
         at: reaction.at,
         event: reaction.events.end.saturating_sub(1),
-        sentence: sentence::of(&draft, &reaction),
+        sentence: timeline.names.reword(&sentence::of(&draft, &reaction)),
         results: Vec::new(),
         holds: cluster.after(timeline, &reaction),
         bends: reaction.bends,
@@ -238,8 +238,8 @@ impl<'a> ClusterState<'a> {
         let group =
             reaction.after.map(|holding| holding.group).or((timeline.groups() == 1).then_some(GroupId(0)));
         let holds = |node: Address| match self.down.contains(&node) {
-            true => Some(format!("{node} down")),
-            false => Some(format!("{node} {}", self.holdings.get(&(node, group?))?)),
+            true => Some(format!("{} down", timeline.names.of(node))),
+            false => Some(format!("{} {}", timeline.names.of(node), self.holdings.get(&(node, group?))?)),
         };
         (1..=timeline.nodes).filter_map(|node| holds(NodeId(node).into())).collect()
     }

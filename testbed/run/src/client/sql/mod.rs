@@ -20,7 +20,7 @@ use timeline::Detail;
 use self::connection::{Connection, QueryError};
 use self::failure::SqlFailure;
 use super::clock::Clock;
-use super::{Client, Driver, Failure, TimeoutRule, Turn};
+use super::{Client, Driver, Failure, NodeRing, TimeoutRule, Turn};
 use crate::history::records::{SharedRecords, TransactionActions};
 use crate::report::Violation;
 use crate::spec::plan::TransactionPlan;
@@ -62,12 +62,13 @@ pub async fn run_client(
     let (sql, store) =
         spec.sql.clone().zip(spec.transactions.as_ref()).expect("a run with SQL has transactions");
     let programs = ProgramGenerator::new(&spec, me, &records);
+    let nodes = NodeRing::of(&spec);
     let mut client = SqlClient {
         begin: format!("BEGIN ISOLATION LEVEL {}", isolation_level(&sql, store, &programs)),
         checks_snapshot_for_duplicates: spec.system.commands.is_none(),
         set_up: Some(programs.set_up()),
-        nodes: spec.world.nodes,
-        node: NodeId((me.0 - 1) % spec.world.nodes + 1),
+        node: nodes.first_of(me),
+        nodes,
         latest_node: None,
         connection: None,
         is_committing: false,
@@ -111,7 +112,7 @@ struct SqlClient {
     checks_snapshot_for_duplicates: bool,
     /// The statements that create the workload's table, until the client knows that it exists.
     set_up: Option<String>,
-    nodes: u16,
+    nodes: NodeRing,
     /// The node of the next program.
     node: NodeId,
     latest_node: Option<NodeId>,
@@ -165,7 +166,7 @@ impl SqlClient {
             }
             SqlFailure::Unavailable(reason) => {
                 self.machine.note_failure(reason.clone());
-                self.node = NodeId(self.node.0 % self.nodes + 1);
+                self.node = self.nodes.after(self.node);
                 if self.is_committing { Failure::Unknown(reason) } else { Failure::NoEffect(reason) }
             }
             SqlFailure::Violation(violation) => {

@@ -116,7 +116,7 @@ impl Protocol for Maelstrom {
         Some(self)
     }
 
-    fn history_check(self: Rc<Self>) -> Option<HistoryCheckFn> {
+    fn history_check(self: Rc<Self>, _: &RunSpec) -> Option<HistoryCheckFn> {
         let model = self.model?;
         Some(Box::new(move |budget, records, _| Ok(verdict::judge(&self, model, records, budget))))
     }

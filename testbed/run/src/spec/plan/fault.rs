@@ -36,9 +36,17 @@ pub fn swarm_name(kind: Kind) -> String {
     format!("swarm-{kind}")
 }
 
+/// The name of a swarm's faults that run this command of the operator.
+pub fn swarm_name_of_operator(operator: &str) -> String {
+    format!("{}-{operator}", swarm_name(Kind::Operator))
+}
+
 /// Whether a swarm has drawn the fault. Only its name can tell, because a released [`PlannedFault`] gains no field.
 pub fn is_of_swarm(fault: &PlannedFault) -> bool {
-    origin(&fault.name) == swarm_name(fault.action.kind)
+    match fault.action.kind {
+        Kind::Operator => fault.name.starts_with(&swarm_name_of_operator("")),
+        kind => origin(&fault.name) == swarm_name(kind),
+    }
 }
 
 /// When a fault strikes.

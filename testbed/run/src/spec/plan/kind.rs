@@ -98,6 +98,10 @@ sim::faults! { kinds;
         "the `seedbed::chance` point with the fault's name fires on a share of its visits" }
     Upgrade { "upgrade" Random, Restart, &[],
         "a node restarts with another version of its program, on the same disk" }
+    Stop { "stop" Random, Restart, &[], "a command gets a signal and time to exit, and then restarts" }
+    RollingRestart { "rolling-restart" Rest, Restart, &[],
+        "nodes stop and restart in turn, each when the one before is ready" }
+    Operator { "operator" Random, Instant, &[], "a command of the table [operator] runs on a node" }
 }
 
 const BRANCH: KindInfo = KindInfo {
@@ -157,6 +161,21 @@ impl Kind {
         self.of_programs().is_some()
     }
 
+    /// Whether the kind applies only to unmodified commands.
+    pub fn is_of_commands(self) -> bool {
+        matches!(self, Self::Stop | Self::RollingRestart | Self::Operator)
+    }
+
+    /// Whether it affects only messages.
+    pub fn is_of_network(self) -> bool {
+        self.info().scope != Scope::Nodes || matches!(self, Self::Swizzle | Self::SlowNode | Self::Redeliver)
+    }
+
+    /// Whether it can be confined to [some files](crate::spec::FaultDetails::files).
+    pub fn damages_files(self) -> bool {
+        matches!(self, Self::BitRot | Self::LatentSector | Self::LostFile)
+    }
+
     /// The default target, for a fault with neither a target nor a condition.
     pub fn target(self) -> Target {
         let known = self.request().map(|request| request.target).or(self.of_programs().copied());
@@ -165,12 +184,12 @@ impl Kind {
 
     /// Whether a swarm draws the kind if it lists no kinds. A newer kind would change the runs of existing scenarios.
     pub fn is_in_default_swarm(self) -> bool {
-        !matches!(self, Self::Rollback | Self::LostFile | Self::Redeliver)
+        !matches!(self, Self::Rollback | Self::LostFile | Self::Redeliver) && !self.is_of_commands()
     }
 
     /// Adapts an action on one node for use in a swarm.
     pub fn in_swarm(self, action: &mut Action, rng: &mut ChaCha8Rng) {
-        if self.row().is_some_and(|row| row.of_several) {
+        if self.row().is_some_and(|row| row.of_several) || self == Self::RollingRestart {
             action.aim = Targets::Nodes(vec![Target::Rest]);
         }
         if let Some(request) = self.request() {

@@ -22,6 +22,7 @@ pub use self::clients::{ClientGroups, ClientTarget};
 pub use self::draw::{Draw, Drawable, nano};
 pub use self::fault::{
     Action, Cause, Measures, PlannedFault, Settings, Trigger, is_of_swarm, origin, swarm_name,
+    swarm_name_of_operator,
 };
 pub use self::kind::{KINDS, Kind, KindInfo, Length, Measure, Scope, Setting, Unit, Word};
 pub use self::predicate::{Event, Field, Predicate};

@@ -37,12 +37,18 @@ impl Targets {
     /// vacant role resolves to no node.
     #[must_use]
     pub fn resolved(&self, cast: Cast<'_>, rng: &mut ChaCha8Rng) -> Self {
-        let mut resolver = TargetResolver::new(cast, rng);
+        self.resolved_among(&Vec::from_iter((1..=cast.nodes).map(NodeId)), cast, rng)
+    }
+
+    /// Like [`resolved`](Self::resolved), for a fault that may strike only the `candidates`.
+    #[must_use]
+    pub fn resolved_among(&self, candidates: &[NodeId], cast: Cast<'_>, rng: &mut ChaCha8Rng) -> Self {
+        let mut resolver = TargetResolver::new(candidates, cast, rng);
         match self {
             Self::Nodes(targets) => Self::Nodes(resolver.one_group(targets)),
             Self::Groups(groups) if groups.is_empty() => {
                 let mut one = resolver.shuffled(resolver.free(&[]));
-                let mut other = one.split_off(usize::from(cast.nodes / 2));
+                let mut other = one.split_off(candidates.len() / 2);
                 one.sort();
                 other.sort();
                 Self::Groups(vec![named(one), named(other)])
@@ -222,23 +228,24 @@ pub struct Roles {
 
 /// Draws one fault's targets. Planning takes nodes from one shuffled deck. A strike reshuffles for each target.
 struct TargetResolver<'a> {
+    candidates: &'a [NodeId],
     cast: Cast<'a>,
     rng: &'a mut ChaCha8Rng,
     deck: Vec<NodeId>,
 }
 
 impl<'a> TargetResolver<'a> {
-    fn new(cast: Cast<'a>, rng: &'a mut ChaCha8Rng) -> Self {
+    fn new(candidates: &'a [NodeId], cast: Cast<'a>, rng: &'a mut ChaCha8Rng) -> Self {
         let mut deck = Vec::new();
         if cast.now.is_none() {
-            deck.extend((1..=cast.nodes).map(NodeId));
+            deck.extend(candidates);
             deck.shuffle(rng);
         }
-        Self { cast, rng, deck }
+        Self { candidates, cast, rng, deck }
     }
 
     fn free(&self, taken: &[NodeId]) -> Vec<NodeId> {
-        (1..=self.cast.nodes).map(NodeId).filter(|node| !taken.contains(node)).collect()
+        self.candidates.iter().copied().filter(|node| !taken.contains(node)).collect()
     }
 
     /// Returns the nodes in random order.
@@ -276,7 +283,7 @@ impl<'a> TargetResolver<'a> {
                         side.push((index, *target));
                         continue;
                     };
-                    for node in nodes {
+                    for node in nodes.into_iter().filter(|node| self.candidates.contains(node)) {
                         if planned || !taken.contains(&node) {
                             taken.push(node);
                             side.push((index, Target::Node(node)));
@@ -294,7 +301,7 @@ impl<'a> TargetResolver<'a> {
 
     /// The nodes that a target means; `None` if that is not known yet.
     fn nodes_of(&mut self, target: Target, taken: &[NodeId]) -> Option<Vec<NodeId>> {
-        let number = target.least(self.cast.nodes);
+        let number = target.least(self.candidates.len().max(1) as u16);
         let mut free = self.free(taken);
         match (target, self.cast.now) {
             (Target::Node(node), _) => Some(vec![node]),

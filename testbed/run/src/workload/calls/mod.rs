@@ -3,6 +3,8 @@
 
 pub(super) mod additions;
 pub(crate) mod kafka;
+pub(super) mod lease;
+pub(super) mod objects;
 pub(super) mod register;
 mod shared;
 pub(super) mod stateless;
@@ -11,6 +13,7 @@ pub(super) mod word_count;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::fmt;
 use std::rc::Rc;
 
 use checker::models::AnyModel;
@@ -20,8 +23,9 @@ use serde_json::Value;
 use sim::rng::{Keys, Purpose};
 
 pub(crate) use self::shared::SharedKeys;
-use super::table::Family;
-use super::{Arrival, Operation, Workload, call_kinds};
+use super::table::CallForm;
+use super::{Arrival, Operation, Workload, call_kinds, maelstrom_kinds};
+use crate::history::leases::Lease;
 use crate::spec::plan::WorkloadPlan;
 use crate::spec::{ClientProtocol, MaelstromSpec, RunSpec};
 
@@ -34,15 +38,23 @@ pub(crate) struct Call {
     pub(crate) is_read: bool,
     /// The offset in each log at which a `poll` starts, or to which an `assign` seeks. The history omits it.
     pub(crate) offsets: Option<BTreeMap<String, i64>>,
+    /// The lease that an `acquire` asks for.
+    pub(crate) lease: Option<Lease>,
 }
 
 impl Call {
     fn new(f: &'static str, value: impl Into<Value>) -> Self {
-        Self { f, key: Value::Null, value: value.into(), is_read: false, offsets: None }
+        Self { f, key: Value::Null, value: value.into(), is_read: false, offsets: None, lease: None }
     }
 
     fn read() -> Self {
         Self { is_read: true, ..Self::new("read", Value::Null) }
+    }
+}
+
+impl fmt::Display for Call {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.f)
     }
 }
 
@@ -70,10 +82,8 @@ pub(crate) struct CallContext {
 impl CallContext {
     /// The workload that the spec gives to the client.
     pub(crate) fn workload(self) -> CallWorkload {
-        let Some(Family::Calls { create, .. }) = Family::of(&self.plan().kind) else {
-            panic!("a client of calls needs a workload of calls")
-        };
-        create(self)
+        let form = self.spec.call_form().expect("a client of calls needs a workload of calls");
+        (form.create)(self)
     }
 
     fn plan(&self) -> &WorkloadPlan {
@@ -89,19 +99,32 @@ impl CallContext {
 }
 
 impl RunSpec {
+    fn speaks(&self, protocol: ClientProtocol) -> bool {
+        self.system.commands.as_ref().is_some_and(|commands| commands.client.speaks == protocol)
+    }
+
+    fn call_form(&self) -> Option<CallForm> {
+        CallForm::of(&self.workloads.first()?.kind, self.speaks(ClientProtocol::Lines))
+    }
+
     /// The model that judges the history, if the workload is one of calls.
     pub(crate) fn call_model(&self) -> Option<AnyModel> {
-        let Family::Calls { model, .. } = Family::of(&self.workloads.first()?.kind)? else { return None };
-        Some(AnyModel::named(model).expect("the table of workloads names only the checker's models"))
+        Some(
+            AnyModel::named(self.call_form()?.model)
+                .expect("the table of workloads names only the checker's models"),
+        )
     }
 
     /// Whether the clients, the workload and the nodes agree on the use of Maelstrom's protocol. Those of a scenario
     /// always do.
     pub fn agrees_on_maelstrom(&self) -> bool {
-        let speaks =
-            self.system.commands.as_ref().is_some_and(|it| it.client.speaks == ClientProtocol::Maelstrom);
-        let own = self.workloads.iter().filter(|it| call_kinds().contains(&it.kind.as_str())).count();
-        let Some(MaelstromSpec { names, tick, .. }) = &self.maelstrom else { return !speaks && own == 0 };
+        let speaks = self.speaks(ClientProtocol::Maelstrom);
+        let count = |kinds: Vec<&str>| self.workloads.iter().filter(|it| kinds.contains(&&*it.kind)).count();
+        let Some(MaelstromSpec { names, tick, .. }) = &self.maelstrom else {
+            let has_lines = self.speaks(ClientProtocol::Lines) && self.workloads.len() == 1;
+            return !speaks && (has_lines || count(call_kinds()) == 0);
+        };
+        let own = count(maelstrom_kinds());
         let names_suffice = names.is_empty() || names.len() >= self.world.nodes.into();
         let is_served =
             matches!(&self.workloads[..], [it] if own == 1 || it.kind == MaelstromSpec::OWN_WORKLOAD);

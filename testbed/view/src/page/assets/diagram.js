@@ -1,6 +1,8 @@
 // The space-time diagram with its plots, on one canvas. Sizes are CSS pixels.
 
-const GUTTER = 52;
+// The names of the lanes stand in a gutter, which grows with them.
+const GUTTER_MIN = 52;
+const GUTTER_MAX = 140;
 const OVERVIEW = 20;
 const LANES_TOP = 66;
 // With more events in view than this many per pixel, arrows would merge into a blur.
@@ -11,6 +13,8 @@ class Diagram {
     Object.assign(this, { run, axis });
     this.canvas = el('canvas', { tabindex: 0, role: 'img', 'aria-label': 'Space-time diagram. The steps and the tables say the same in words.' });
     this.pen = this.canvas.getContext('2d');
+    const longestName = Math.max(0, ...run.nodeNames.map((name) => name.length));
+    this.gutter = clamp(16 + 6.5 * longestName, GUTTER_MIN, GUTTER_MAX);
     this.hasPlots = !run.countsSteps && run.operations.lane.length > 0;
     // A run without a failure is read by its plots, so they are large and come first.
     this.rates = this.hasPlots && !run.blame && new Rates(this, LANES_TOP, 150, 100);
@@ -31,16 +35,16 @@ class Diagram {
   }
 
   x(at) {
-    return GUTTER + this.axis.share(at) * (this.width - GUTTER);
+    return this.gutter + this.axis.share(at) * (this.width - this.gutter);
   }
 
   shareAt(x) {
-    return (x - GUTTER) / (this.width - GUTTER);
+    return (x - this.gutter) / (this.width - this.gutter);
   }
 
   // Returns the left edge and the width of the visible part of a time interval.
   extent(from, until) {
-    const [left, right] = [from, until].map((at) => clamp(this.x(at), GUTTER - 4, this.width + 4));
+    const [left, right] = [from, until].map((at) => clamp(this.x(at), this.gutter - 4, this.width + 4));
     return [left, Math.max(right - left, 2)];
   }
 
@@ -62,7 +66,7 @@ class Diagram {
     for (const { name, height, y } of this.lanes.rows) if (height > 10) this.label(name, 8, y, 'ink');
     pen.save();
     pen.beginPath();
-    pen.rect(GUTTER, OVERVIEW, this.width, this.height);
+    pen.rect(this.gutter, OVERVIEW, this.width, this.height);
     pen.clip();
     this.drawTicks();
     this.drawBands();
@@ -80,7 +84,7 @@ class Diagram {
     this.drawSteps(cursor);
     pen.restore();
     [this.inks.last, pen.textAlign] = [null, 'right'];
-    for (const [text, y] of this.levels) this.label(text, GUTTER - 4, y, 'dim');
+    for (const [text, y] of this.levels) this.label(text, this.gutter - 4, y, 'dim');
   }
 
   ink(name, alpha = 1) {
@@ -129,13 +133,13 @@ class Diagram {
   // Draws the overview strip: the whole run to scale, with the visible range highlighted.
   drawOverview() {
     const { overview, bands, end, blame } = this.run;
-    const width = this.width - GUTTER;
-    const x = (at) => GUTTER + clamp(at / (end || 1), 0, 1) * (width - 2);
+    const width = this.width - this.gutter;
+    const x = (at) => this.gutter + clamp(at / (end || 1), 0, 1) * (width - 2);
     this.label('all', 8, OVERVIEW / 2, 'dim');
-    this.box('rule', 0.5, GUTTER, 0, width, OVERVIEW);
+    this.box('rule', 0.5, this.gutter, 0, width, OVERVIEW);
     for (const { from, until } of bands) this.box('fault', 0.6, x(from), 0, x(until ?? end) - x(from) + 1, 3);
     const [most, bar] = [Math.max(1, ...overview), width / overview.length];
-    overview.forEach((ended, part) => this.box('dim', 0.5, GUTTER + part * bar, OVERVIEW, bar, (-14 * ended) / most));
+    overview.forEach((ended, part) => this.box('dim', 0.5, this.gutter + part * bar, OVERVIEW, bar, (-14 * ended) / most));
     this.box('accent', 0.3, x(this.from) - 2, 0, x(this.until) - x(this.from) + 5, OVERVIEW);
     if (blame) this.box('bad', 1, x(blame.at), 0, 2, OVERVIEW);
   }
@@ -146,7 +150,7 @@ class Diagram {
     const step = roundUp(Math.max(axis.span / count, 1));
     const ticks = range(Math.max(Math.ceil(axis.from / step), 0), Math.ceil(axis.to / step)).map((place) => axis.time(place * step));
     const closest = Math.min(...ticks.map((at, place) => at - ticks[place - 1] || 1e9));
-    let free = axis.isEven && !run.countsSteps ? GUTTER + 12 + this.label('time, not to scale', GUTTER + 4, OVERVIEW + 14, 'ink') : 0;
+    let free = axis.isEven && !run.countsSteps ? this.gutter + 12 + this.label('time, not to scale', this.gutter + 4, OVERVIEW + 14, 'ink') : 0;
     for (const at of new Set(ticks)) {
       const [x, text] = [this.x(at), run.time(at, clamp(Math.ceil(9 - Math.log10(closest)), axis.isEven ? 3 : 0, 9))];
       this.box('rule', 0.7, x, OVERVIEW + 6, 1, this.height);
@@ -180,8 +184,8 @@ class Diagram {
 
   drawLanes(past) {
     const { run, lanes } = this;
-    for (const { y } of lanes.rows) this.box('dim', 0.45, GUTTER, y - 0.5, this.width, 1);
-    if (run.leftOut > 0) this.label('events left out', GUTTER + 4, lanes.start + 10, 'dim', this.x(run.at[0]) - GUTTER - 8);
+    for (const { y } of lanes.rows) this.box('dim', 0.45, this.gutter, y - 0.5, this.width, 1);
+    if (run.leftOut > 0) this.label('events left out', this.gutter + 4, lanes.start + 10, 'dim', this.x(run.at[0]) - this.gutter - 8);
     past?.forEach((event, lane) => {
       if (event < 0) return;
       const [x, width] = this.extent(-Infinity, run.at[event]);
@@ -308,7 +312,7 @@ class Diagram {
     this.labels = [];
     for (const { text, ink, x, y, width, height } of bars.reverse()) {
       if (ink === 'dim' && height <= 10) continue;
-      const wanted = Math.min(this.pen.measureText(text).width, 360, this.width - GUTTER - 8);
+      const wanted = Math.min(this.pen.measureText(text).width, 360, this.width - this.gutter - 8);
       if (!drop && (ink === 'dim' || wanted <= width - 20)) {
         const covered = this.labels.filter((label) => label.y === y && label.right > x).map(({ left }) => left - x - 4);
         const drawn = this.label(text, x + 10, y, ink === 'bad' ? 'card' : 'ink', Math.min(width, ...covered) - 18);
@@ -318,7 +322,7 @@ class Diagram {
       const taken = this.labels.filter((label) => label.y === y);
       const roomAt = (left) => Math.min(this.width, ...taken.filter(({ right }) => right + 6 > left).map((label) => label.left - 6)) - left;
       const places = drop ? [x, x + width - wanted, ...taken.map(({ left }) => left - 7 - wanted).filter((left) => left < x)] : [x - wanted - 12, x + width + 12];
-      const fitted = places.map((left) => clamp(left, GUTTER + 4, this.width - wanted - 2));
+      const fitted = places.map((left) => clamp(left, this.gutter + 4, this.width - wanted - 2));
       const left = ink === 'dim' ? x : fitted.find((own) => roomAt(own) >= wanted && Math.abs(own - x) < wanted + width + 24) ?? fitted[0];
       const drawn = this.label(text, left, y + drop, ink, Math.min(roomAt(left), wanted), 'card');
       if (drawn > 0) this.labels.push({ text, ink, y, left, right: left + drawn, isWhole: drawn >= wanted });
@@ -382,7 +386,7 @@ class Diagram {
   // `reach`).
   targetAt(x, y) {
     let [best, nearest] = [null, 6];
-    for (const target of x < GUTTER ? [] : this.targets) {
+    for (const target of x < this.gutter ? [] : this.targets) {
       const { a, b = a, reach, pull = 0 } = target;
       const [dx, dy] = [b[0] - a[0], b[1] - a[1]];
       const along = clamp(((x - a[0]) * dx + (y - a[1]) * dy) / (dx * dx + dy * dy || 1), 0, 1);

@@ -22,15 +22,15 @@ class Rates {
   // Draws both plots, and returns the labels of their vertical axes as pairs of text and height.
   draw(inView) {
     const points = this.points(inView);
-    this.diagram.box('rule', 1, GUTTER, this.bottom, this.diagram.width, 1);
+    this.diagram.box('rule', 1, this.diagram.gutter, this.bottom, this.diagram.width, 1);
     return [...this.drawLatency(points), ...this.drawThroughput(points.filter(({ outcome }) => outcome === OUTCOME.answered))];
   }
 
   frame(title, top, levels) {
     const { diagram } = this;
-    for (const [, y] of levels) diagram.box('rule', 0.7, GUTTER, y, diagram.width, 1);
-    diagram.box('rule', 1, GUTTER, top, diagram.width, 1);
-    return GUTTER + 4 + diagram.label(title, GUTTER + 4, top + TITLE / 2, 'ink', diagram.width - GUTTER - 4, 'card');
+    for (const [, y] of levels) diagram.box('rule', 0.7, diagram.gutter, y, diagram.width, 1);
+    diagram.box('rule', 1, diagram.gutter, top, diagram.width, 1);
+    return diagram.gutter + 4 + diagram.label(title, diagram.gutter + 4, top + TITLE / 2, 'ink', diagram.width - diagram.gutter - 4, 'card');
   }
 
   drawLatency(points) {

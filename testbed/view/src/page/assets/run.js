@@ -95,7 +95,8 @@ class Run {
   nameLanes() {
     const { lane, process } = this.operations;
     this.lanes = lane.reduce((lanes, own) => Math.max(lanes, own + 1), this.lanes);
-    this.names = range(0, this.lanes).map((own) => (own < this.nodes ? `n${own + 1}` : `c${own - this.nodes + 1}`));
+    const numbered = (own) => (own < this.nodes ? `n${own + 1}` : `c${own - this.nodes + 1}`);
+    this.names = range(0, this.lanes).map((own) => this.nodeNames[own] ?? numbered(own));
     const first = [];
     lane.forEach((own, place) => {
       first[own] ??= process[place];

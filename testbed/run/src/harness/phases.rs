@@ -1,0 +1,112 @@
+//! The start-up of a run, and the start and the early end of its load.
+//!
+//! ```text
+//! start-up: services get ready → load: clients, tests and faults → overtime: recovery and final checks
+//! ```
+//!
+//! Only a run with services or a test has a start-up. Its length is not known before, so the spec's times are moved when
+//! the load starts.
+
+use std::fmt::Display;
+use std::hash::Hash;
+use std::rc::Rc;
+
+use contract::{Time, WireSize};
+use sim::Event;
+
+use super::expectations::MetricSnapshots;
+use super::system::SystemUnderTest;
+use super::{EarlyStopReason, Harness};
+use crate::history::progress::OperationProgress;
+use crate::nemesis::{Nemesis, Wake};
+use crate::observe;
+use crate::report::limit::Ask;
+use crate::report::{Ending, Violation};
+use crate::spec::RunSpec;
+
+impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
+    /// Starts the system and then its load, unless the run ends before that.
+    pub(super) fn start<S: SystemUnderTest<Message = M>>(
+        &mut self,
+        system: &mut S,
+        nemesis: &mut Nemesis,
+        exceeded: &mut Ask<'_>,
+    ) -> Option<EarlyStopReason> {
+        if !self.spec.has_start_up() {
+            self.plan_load(system, nemesis);
+            system.start();
+            return None;
+        }
+        system.start();
+        let end = self.await_start_up(system, nemesis, exceeded);
+        self.spec = Rc::new(self.spec.starting_at(self.world.now()));
+        if end.is_none() {
+            observe::announce(&self.recorder, self.world.now(), "The load begins");
+            self.plan_load(system, nemesis);
+            system.begin_load(&self.spec);
+        }
+        end
+    }
+
+    fn await_start_up<S: SystemUnderTest<Message = M>>(
+        &self,
+        system: &mut S,
+        nemesis: &mut Nemesis,
+        exceeded: &mut Ask<'_>,
+    ) -> Option<EarlyStopReason> {
+        let undecided = |what: String| Some(EarlyStopReason::Ending(Ending::Undecided(what)));
+        for _ in 0..self.spec.events {
+            match system.next_event(&self.world, Time::FAR) {
+                Some(Event::Control(number)) => nemesis.on_wake(Wake::decode(number), system),
+                Some(event) => system.deliver(event),
+                // Only a replay that was edited can have such a cycle.
+                None => return undecided("the services wait for each other".to_owned()),
+            }
+            if let Some(ending) = system.ending() {
+                return Some(EarlyStopReason::Ending(ending));
+            }
+            if let Some(violation) = self.unexplained_stop(nemesis) {
+                return Some(violation.into());
+            }
+            if let Some(limit) = exceeded() {
+                return Some(EarlyStopReason::Limit(limit));
+            }
+            if system.is_ready_for_load() {
+                return None;
+            }
+        }
+        undecided(format!("the budget of {} events ended before the services were ready", self.spec.events))
+    }
+
+    fn plan_load(&self, system: &impl SystemUnderTest, nemesis: &mut Nemesis) {
+        let RunSpec { load_start, quiet_from, recovery, .. } = *self.spec;
+        let records = &mut *self.records.borrow_mut();
+        records.quiet_from = quiet_from;
+        records.progress =
+            recovery.within.map(|within| OperationProgress::new(quiet_from, quiet_from + within));
+        nemesis.begin(&self.spec, system);
+        MetricSnapshots::schedule(&self.spec, system);
+        // A search plans further runs from the visits, so they take the time of the spec.
+        let world = self.world.clone();
+        let clock = move || (Time::ZERO + world.now().since(load_start), world.stats().events);
+        self.coverage.set_clock(Some(Box::new(clock)));
+    }
+
+    /// Heals the faults now, because the system's own load has ended.
+    pub(super) fn end_load_early(&mut self, system: &mut impl SystemUnderTest, nemesis: &mut Nemesis) {
+        let now = self.world.now();
+        self.spec = Rc::new(RunSpec { until: now, quiet_from: now, ..RunSpec::clone(&self.spec) });
+        self.records.borrow_mut().quiet_from = now;
+        nemesis.end_early(system);
+        system.on_faults_changed(nemesis);
+    }
+
+    /// The violation of a node that has stopped without a fault to explain it.
+    #[inline]
+    pub(super) fn unexplained_stop(&self, nemesis: &Nemesis) -> Option<Violation> {
+        let (node, stop) = nemesis.unexplained()?;
+        observe::prompt(&self.recorder, self.world.now(), *node, || "stops by itself".to_owned());
+        let message = format!("{} stopped by itself: {}", self.spec.node_names().of(*node), stop.why);
+        Some(Violation::new("node-stopped", message).with_nodes([*node]))
+    }
+}

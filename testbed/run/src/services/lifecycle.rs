@@ -1,0 +1,142 @@
+//! How far the services of a run have come: the run's phase, and the health of each node.
+
+use std::cell::{Cell, RefCell};
+use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Weak;
+
+use contract::NodeId;
+use process::Changes;
+
+use super::deployment::Deployment;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Phase {
+    /// The services get ready, and the test's first commands run.
+    StartUp,
+    /// Faults strike. A run without a start-up has only this phase.
+    Load,
+    /// The faults have healed. The services get ready again, and the test's last commands run.
+    Recovery,
+}
+
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Health {
+    #[default]
+    Starting,
+    /// It has passed the probe `ready`.
+    Ready,
+    /// It has also passed the probe `healthy`.
+    Healthy,
+}
+
+/// The state of one node's processes.
+#[derive(Default)]
+pub(crate) struct NodeStatus {
+    pub(super) health: Health,
+    pub(crate) has_been_ready: bool,
+    /// Counts the losses of its health. A probe that overlaps one is void.
+    pub(super) setbacks: u64,
+    /// Why its latest probe failed.
+    pub(super) complaint: Option<String>,
+    /// Whether its main process has started, and has not failed since.
+    pub(super) is_running: bool,
+    pub(super) has_ever_run: bool,
+    /// Whether its main process has exited with status 0, as it may.
+    pub(super) has_completed: bool,
+    /// The patterns of probes that its output has matched since its main process started.
+    pub(super) printed: BTreeSet<String>,
+    pub(crate) is_stopping: bool,
+    /// Whether it was asked to stop, and has not been healthy since.
+    pub(crate) is_awaited: bool,
+}
+
+impl NodeStatus {
+    /// Its main process has ended, or is about to.
+    pub(super) fn stop_running(&mut self) {
+        self.doubt();
+        self.is_running = false;
+        self.has_completed = false;
+        self.complaint = None;
+        self.printed.clear();
+    }
+
+    fn doubt(&mut self) {
+        self.health = Health::Starting;
+        self.setbacks += 1;
+    }
+}
+
+pub(crate) struct Lifecycle {
+    pub(crate) phase: Cell<Phase>,
+    /// Announces each change here and in a [`NodeStatus`], across machines.
+    changes: Changes,
+    /// The services whose steps `once` have run.
+    pub(super) formed: RefCell<BTreeSet<String>>,
+    /// The nodes that need not recover.
+    pub(crate) damaged: RefCell<Vec<NodeId>>,
+    /// The task of an operator's command holds a strong reference, so a crash of its node ends the entry too.
+    pub(super) operations: RefCell<BTreeMap<String, Weak<()>>>,
+}
+
+impl Lifecycle {
+    pub(crate) fn new(has_start_up: bool) -> Self {
+        Self {
+            phase: Cell::new(if has_start_up { Phase::StartUp } else { Phase::Load }),
+            changes: Changes::default(),
+            formed: RefCell::default(),
+            damaged: RefCell::default(),
+            operations: RefCell::default(),
+        }
+    }
+}
+
+impl Deployment {
+    pub(crate) fn phase(&self) -> Phase {
+        self.lifecycle.phase.get()
+    }
+
+    /// Waits for a condition on the lifecycle.
+    pub(crate) async fn until(&self, mut condition: impl FnMut() -> bool) {
+        self.lifecycle.changes.until(|| condition().then_some(())).await;
+    }
+
+    /// Makes all waiting tasks, the harness and the nemesis look at the lifecycle.
+    pub(crate) fn announce(&self) {
+        self.lifecycle.changes.announce();
+        self.alert();
+    }
+
+    pub(crate) fn enter(&self, phase: Phase) {
+        self.lifecycle.phase.set(phase);
+        // A fault may have left a node unable to serve without stopping it.
+        if phase == Phase::Recovery {
+            self.nodes.borrow_mut().values_mut().for_each(|state| state.status.doubt());
+        }
+        self.announce();
+    }
+
+    pub(crate) fn begin_stop(&self, node: NodeId) {
+        let mut state = self.node(node);
+        state.status.stop_running();
+        state.status.is_stopping = true;
+        state.status.is_awaited = true;
+        self.announce();
+    }
+
+    pub(super) fn health(&self, node: NodeId) -> Health {
+        self.node(node).status.health
+    }
+
+    /// Whether a node is healthy, or need not be.
+    pub(super) fn is_settled(&self, node: NodeId) -> bool {
+        self.health(node) == Health::Healthy
+            || self.lifecycle.damaged.borrow().contains(&node)
+            || self.expander.commands.test_on(node).is_some()
+    }
+
+    /// Whether all nodes are settled, and no operator is at work.
+    pub(crate) fn are_services_settled(&self) -> bool {
+        let is_idle = self.lifecycle.operations.borrow().values().all(|task| task.strong_count() == 0);
+        is_idle && self.expander.nodes().all(|node| self.is_settled(node))
+    }
+}

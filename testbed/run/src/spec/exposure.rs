@@ -1,0 +1,80 @@
+//! The nodes and the files that each fault may strike.
+
+use std::collections::BTreeMap;
+
+use contract::NodeId;
+use serde::{Deserialize, Serialize};
+
+use super::RunSpec;
+use super::plan::{Kind, origin};
+
+/// The keys of a fault that a released [`Action`](super::plan::Action) has no field for.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FaultDetails {
+    /// The only nodes that it may strike.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub among: Option<Vec<NodeId>>,
+    /// The name of the [operator's command](super::CommandSpec::operators) that it runs.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub operator: Option<String>,
+    /// The pattern of the only paths that it may damage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub files: Option<String>,
+}
+
+impl FaultDetails {
+    /// Checks a pattern of [paths](Self::files).
+    ///
+    /// # Errors
+    /// Why it is none.
+    pub fn check_pattern(pattern: &str) -> Result<(), &'static str> {
+        glob::Pattern::new(pattern).map(drop).map_err(|error| error.msg)
+    }
+
+    /// Whether it may damage a path of a node's disk.
+    pub(crate) fn covers(&self, path: &str) -> bool {
+        self.files.as_ref().is_none_or(|it| glob::Pattern::new(it).is_ok_and(|pattern| pattern.matches(path)))
+    }
+}
+
+/// Tells which nodes a fault may strike.
+#[derive(Clone, Debug)]
+pub struct Exposure {
+    nodes: u16,
+    /// The replicas of spared services.
+    spared: Vec<NodeId>,
+    /// The test's machine, if only its network is exposed.
+    spared_machine: Option<NodeId>,
+    details: BTreeMap<String, FaultDetails>,
+}
+
+impl Exposure {
+    /// The exposure of a run's nodes.
+    pub fn of(spec: &RunSpec) -> Self {
+        let commands = spec.system.commands.as_deref();
+        let services = commands.into_iter().flat_map(|commands| commands.placed_services());
+        let test = commands.and_then(|commands| commands.test.as_ref());
+        Self {
+            nodes: spec.world.nodes,
+            spared: services.filter(|(service, _)| service.is_spared).flat_map(|(_, nodes)| nodes).collect(),
+            spared_machine: test.filter(|test| test.is_spared).map(|test| test.node),
+            details: spec.fault_details.clone(),
+        }
+    }
+
+    /// The nodes that a fault with this name may strike, in order.
+    pub fn candidates(&self, name: &str, kind: Kind) -> Vec<NodeId> {
+        let among = self.details(name).and_then(|details| details.among.as_ref());
+        let mut nodes = Vec::from_iter((1..=self.nodes).map(NodeId));
+        nodes.retain(|node| among.is_none_or(|among| among.contains(node)));
+        // An operator's command breaks nothing, so it runs on a spared service too.
+        nodes.retain(|node| kind == Kind::Operator || !self.spared.contains(node));
+        nodes.retain(|node| kind.is_of_network() || self.spared_machine != Some(*node));
+        nodes
+    }
+
+    pub(crate) fn details(&self, name: &str) -> Option<&FaultDetails> {
+        self.details.get(origin(name))
+    }
+}

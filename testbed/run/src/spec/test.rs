@@ -1,0 +1,49 @@
+//! The user's own test. `docs/own-tests.md` describes the scenario's keys.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use contract::NodeId;
+use serde::{Deserialize, Serialize};
+
+/// Commands that test the services, from a machine of their own.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct TestSpec {
+    /// That machine. It is the last node.
+    pub node: NodeId,
+    /// These run in order, before the load.
+    pub first: Vec<String>,
+    /// These run at the same time, during the load.
+    pub run: Vec<String>,
+    /// These run in order, when the services have recovered.
+    pub finally: Vec<String>,
+    /// A folder of commands with Antithesis's names, relative to the scenario's.
+    pub folder: Option<String>,
+    /// How many processes of each `run`, or how many drivers of the folder, run at once.
+    pub copies: u16,
+    /// Whether a `run` starts again when it has ended.
+    pub repeats: bool,
+    /// The mean pause before a command starts again.
+    pub pause: Duration,
+    /// The longest that a command may run outside the load.
+    pub timeout: Duration,
+    /// The name of the model that judges the history which the commands print.
+    pub history: Option<String>,
+    /// The variables of all its commands.
+    pub environment: BTreeMap<String, String>,
+    /// The content of files, by their paths.
+    pub files: BTreeMap<String, String>,
+    /// Whether faults strike only the machine's network.
+    pub is_spared: bool,
+}
+
+impl TestSpec {
+    /// The name of its machine.
+    pub const NAME: &'static str = "test";
+
+    /// Its commands, without those of its folder.
+    pub fn commands(&self) -> impl Iterator<Item = &String> {
+        self.first.iter().chain(&self.run).chain(&self.finally)
+    }
+}

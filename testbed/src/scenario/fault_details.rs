@@ -1,0 +1,263 @@
+//! The tables `[operator.NAME]`, and the keys of faults that name services, operators or files.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use contract::NodeId;
+use run::spec::{CommandSpec, FaultDetails};
+
+use super::decode::{OneOrMany, WithSpan, section};
+use super::diagnostic::{ProblemList, Span, suggest};
+use super::fault::{check_name, fault_names, kind};
+use super::sections::{Fault, File};
+use super::target::{Endpoint, PartitionGroups, TargetList};
+use crate::plan::{Action, Kind, Measures, Settings, Target, Targets, swarm_name_of_operator};
+
+section! {
+    /// A command of the operator, such as a compaction. The fault `operator` runs it on a node.
+    Operator {
+        /// The command. Its placeholders describe that node.
+        "command" command: WithSpan<String>,
+        /// The services on whose replicas it may run. Required if there are several.
+        "among" among: Option<WithSpan<OneOrMany>>,
+        /// The nodes on which it runs, unless a fault names others.
+        "target" target: WithSpan<TargetList> = "@random",
+        /// Time after which it is killed.
+        #[schemars(with = "String")]
+        "timeout" timeout: Duration = "10s",
+        /// Whether swarms and hunts draw it.
+        "swarm" is_in_swarm: bool = "true",
+    }
+}
+
+/// An operator's command, as a swarm draws it.
+#[derive(Clone, Debug)]
+pub(crate) struct SwarmOperator {
+    /// The name of its faults.
+    pub(crate) name: String,
+    targets: Vec<Target>,
+}
+
+impl SwarmOperator {
+    pub(crate) fn action(&self) -> Action {
+        let aim = Targets::Nodes(self.targets.clone());
+        Action {
+            kind: Kind::Operator,
+            aim,
+            measures: Measures::new(),
+            settings: Settings::new(),
+            lasts: None,
+        }
+    }
+}
+
+/// The facts about faults that only a scenario with commands has.
+#[derive(Default)]
+pub(super) struct ResolvedFaults {
+    pub(super) details: BTreeMap<String, FaultDetails>,
+    pub(super) operators: Vec<SwarmOperator>,
+}
+
+struct Resolver<'a> {
+    commands: Option<&'a CommandSpec>,
+    nodes: u16,
+    problems: &'a mut ProblemList,
+}
+
+/// Replaces the names of services in the faults' targets with their nodes, and reads the further keys.
+pub(super) fn resolve(
+    file: &mut File,
+    commands: Option<&CommandSpec>,
+    problems: &mut ProblemList,
+) -> ResolvedFaults {
+    let mut resolver = Resolver { commands, nodes: file.cluster.nodes.value.max(), problems };
+    let mut resolved = ResolvedFaults::default();
+    let mut operators = BTreeMap::new();
+    for (name, operator) in &mut file.operators.0 {
+        let details = resolver.operator(name, operator);
+        if operator.is_in_swarm {
+            let targets = operator.target.value.0.iter().filter_map(|target| target.value.node()).collect();
+            resolved.operators.push(SwarmOperator { name: swarm_name_of_operator(&name.value), targets });
+            resolved.details.insert(swarm_name_of_operator(&name.value), details.clone());
+        }
+        operators.insert(name.value.as_str(), (details, &operator.target));
+    }
+    for (name, WithSpan { value: fault, span }) in fault_names(&file.faults).into_iter().zip(&mut file.faults)
+    {
+        let mut details = FaultDetails::default();
+        if kind(&fault.kind.value) == Kind::Operator {
+            let named = fault.operator.as_ref().or(fault.name.as_ref());
+            match named.and_then(|name| operators.get(name.value.as_str())) {
+                Some((of_operator, target)) => {
+                    details = of_operator.clone();
+                    fault.target.get_or_insert_with(|| (*target).clone());
+                }
+                None => resolver.refuse_operator(named, span, &Vec::from_iter(operators.keys().copied())),
+            }
+        }
+        resolver.fault(fault, &mut details);
+        if details != FaultDetails::default() {
+            resolved.details.insert(name, details);
+        }
+    }
+    resolved
+}
+
+impl Resolver<'_> {
+    fn refuse(&mut self, span: &Span, message: impl Into<String>, help: impl Into<String>) {
+        self.problems.add_with_help::<()>(span.clone(), message, help);
+    }
+
+    fn refuse_operator(&mut self, name: Option<&WithSpan<String>>, fault: &Span, known: &[&str]) {
+        match name {
+            _ if known.is_empty() => {
+                self.refuse(fault, "there is no operator's command", "add a table [operator.NAME]")
+            }
+            Some(WithSpan { value: name, span }) => {
+                self.refuse(
+                    span,
+                    format!("there is no table [operator.{name}]"),
+                    suggest(name, known.iter().copied()),
+                );
+            }
+            None => {
+                self.refuse(fault, "the fault names no command", format!("add operator = \"{}\"", known[0]))
+            }
+        }
+    }
+
+    fn operator(&mut self, name: &WithSpan<String>, given: &mut Operator) -> FaultDetails {
+        check_name(&name.value, &name.span, self.problems);
+        let mut details = FaultDetails::default();
+        details.operator = Some(name.value.clone());
+        details.among = given.among.as_ref().map(|among| self.replicas(among));
+        self.expand(&mut given.target.value.0);
+        let targets = &given.target.value.0;
+        let is_named = targets.iter().all(|target| target.value.node().and_then(Target::node).is_some());
+        if details.among.is_none() && !is_named && self.commands.is_some_and(|it| it.services.len() > 1) {
+            self.refuse(
+                &name.span,
+                "the command could run on any service",
+                "name its service, as in among = \"db\"",
+            );
+        }
+        if let Some(test) = self.commands.and_then(|it| it.test.as_ref()).filter(|_| !is_named) {
+            details.among.get_or_insert_with(|| (1..test.node.0).map(NodeId).collect());
+        }
+        for WithSpan { value: target, span } in targets {
+            match target.node() {
+                Some(Target::Node(node)) if node.0 > self.nodes => {
+                    self.refuse(
+                        span,
+                        format!("there is no node {node}"),
+                        "name a replica, or a role such as @random",
+                    );
+                }
+                None | Some(Target::Subject | Target::Zone) => {
+                    self.refuse(
+                        span,
+                        format!("`{target}` cannot be an operator's target"),
+                        "name a node, or @random",
+                    );
+                }
+                _ => self.check_reach(*target, span, Kind::Operator, &details),
+            }
+        }
+        details
+    }
+
+    fn fault(&mut self, fault: &mut Fault, details: &mut FaultDetails) {
+        let kind = kind(&fault.kind.value);
+        if let Some(among) = &fault.among {
+            details.among = Some(self.replicas(among));
+        }
+        if let Some(WithSpan { value: pattern, span }) = &fault.files {
+            if self.commands.is_none() {
+                self.refuse(span, "`files` applies only to commands", "leave it out");
+            } else if let Err(why) = FaultDetails::check_pattern(pattern) {
+                self.refuse(span, format!("this is no pattern of paths: {why}"), "for example \"db/*.wal\"");
+            }
+            // The paths of a disk start at its root.
+            let within = ["{data}/", "/data/"].iter().find_map(|root| pattern.strip_prefix(root));
+            details.files = Some(within.unwrap_or(pattern).to_owned());
+        }
+        let mut lists = Vec::from_iter(fault.target.as_mut().map(|targets| &mut targets.value.0));
+        if let Some(PartitionGroups::Listed(groups)) = fault.groups.as_mut().map(|groups| &mut groups.value) {
+            lists.extend(groups.iter_mut().map(|group| &mut group.value));
+        }
+        for list in lists {
+            self.expand(list);
+            for WithSpan { value: target, span } in list.iter() {
+                self.check_reach(*target, span, kind, details);
+            }
+        }
+    }
+
+    /// Reports a named node that a fault would skip.
+    fn check_reach(&mut self, target: Endpoint, span: &Span, kind: Kind, details: &FaultDetails) {
+        let Some((node, commands)) = target.node().and_then(Target::node).zip(self.commands) else { return };
+        let name = commands.node_names().of(node);
+        let is_spared = commands.replica(node).is_some_and(|(service, _)| service.is_spared);
+        if details.among.as_ref().is_some_and(|among| !among.contains(&node)) {
+            self.refuse(
+                span,
+                format!("{name} is no replica of the services in `among`"),
+                "leave one of the two out",
+            );
+        } else if is_spared && kind != Kind::Operator {
+            self.refuse(
+                span,
+                format!("{name} is spared from faults"),
+                "name another node, or do not spare its service",
+            );
+        } else if commands.test_on(node).is_some_and(|test| test.is_spared) && !kind.is_of_network() {
+            self.refuse(
+                span,
+                "faults strike only the network of the test's machine",
+                "set test.spared = false",
+            );
+        }
+    }
+
+    fn replicas(&mut self, among: &WithSpan<OneOrMany>) -> Vec<NodeId> {
+        if among.value.0.is_empty() {
+            self.refuse(&among.span, "the list is empty", "name a service, or leave it out");
+        }
+        among.value.0.iter().flat_map(|name| self.nodes_named(&name.value, &name.span)).collect()
+    }
+
+    fn expand(&mut self, targets: &mut Vec<WithSpan<Endpoint>>) {
+        for target in std::mem::take(targets) {
+            let Endpoint::Named(name) = target.value else {
+                targets.push(target);
+                continue;
+            };
+            let nodes = self
+                .nodes_named(name, &target.span)
+                .into_iter()
+                .map(|node| Endpoint::Node(Target::Node(node)));
+            targets.extend(nodes.map(|value| WithSpan { value, span: target.span.clone() }));
+        }
+    }
+
+    /// The nodes of a service, or a single one.
+    fn nodes_named(&mut self, name: &str, span: &Span) -> Vec<NodeId> {
+        let Some(commands) = self.commands.filter(|commands| commands.fixed_nodes().is_some()) else {
+            self.refuse(
+                span,
+                "the scenario has no services",
+                "add a table [service.NAME], or leave this out",
+            );
+            return vec![NodeId(1)];
+        };
+        let names = commands.node_names();
+        commands.nodes_of(name).or_else(|| Some(vec![names.find(name)?])).unwrap_or_else(|| {
+            let services = commands.services.iter().map(|service| service.name.as_str());
+            let roles = Target::ROLES.map(|(name, _)| name);
+            let help = suggest(name, services.chain(names.all().iter().map(String::as_str)).chain(roles));
+            self.refuse(span, format!("`{name}` names no service or replica"), help);
+            // A stand-in keeps later checks from calling the list empty.
+            vec![NodeId(1)]
+        })
+    }
+}

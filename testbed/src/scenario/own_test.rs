@@ -1,0 +1,109 @@
+//! The table `[test]`: its keys, their checks, and the spec that they give.
+
+use std::path::Path;
+use std::time::Duration;
+
+use contract::NodeId;
+use run::commands::check_test_folder;
+use run::spec::{NodeCommands, TestSpec};
+
+use super::commands::NodeOverrides;
+use super::decode::{OneOrMany, TextTable, WithSpan, section};
+use super::names::{Models, ValidatedName};
+use super::templates::TemplateReader;
+
+type Text = WithSpan<String>;
+
+const COPIES_MAX: u16 = 100;
+/// The drivers of a folder that run at once, unless `copies` says otherwise.
+const DRIVERS: u16 = 3;
+
+section! {
+    /// Your own test. Its commands share a machine. A status other than 0 is a finding.
+    Test {
+        /// Commands that run in order when the services are ready, before any fault.
+        "first" first: Option<OneOrMany>,
+        /// Commands that run at the same time, while faults strike.
+        "run" run: Option<OneOrMany>,
+        /// Commands that run in order when the faults have healed and the services are ready again.
+        "finally" finally: Option<OneOrMany>,
+        /// A folder of test commands with Antithesis's names, instead of `run`.
+        "folder" folder: Option<Text>,
+        /// Number of processes of each `run`, or of a folder's drivers at once. The default is 1, and 3 for a folder.
+        "copies" copies: Option<WithSpan<u16>>,
+        /// Whether a `run` starts again when it has ended.
+        "repeat" repeats: WithSpan<bool> = "false",
+        /// Mean pause before a command starts again, at least 1ms.
+        #[schemars(with = "String")]
+        "pause" pause: WithSpan<Duration> = "500ms",
+        /// The longest that a command may run outside the load.
+        #[schemars(with = "String")]
+        "timeout" timeout: Duration = "60s",
+        /// The model of `seedbed check` that judges the history which the commands print.
+        "history" history: Option<WithSpan<ValidatedName<Models>>>,
+        /// Environment variables of all its commands.
+        "environment" environment: TextTable<Text> = "{}",
+        /// Files to write on its machine, by their paths.
+        "files" files: TextTable<Text> = "{}",
+        /// Whether faults strike only the network of its machine.
+        "spared" is_spared: bool = "true",
+    }
+}
+
+impl TemplateReader<'_> {
+    /// Converts the test. `shared` has the variables of all services. `here` is the scenario's folder, if it has one.
+    pub(super) fn test(
+        &mut self,
+        WithSpan { value: given, span }: &WithSpan<Test>,
+        node: NodeId,
+        shared: &NodeCommands,
+        here: Option<&Path>,
+    ) -> TestSpec {
+        let mut spec = TestSpec::default();
+        spec.node = node;
+        spec.first = self.optional_commands(given.first.as_ref());
+        spec.run = self.optional_commands(given.run.as_ref());
+        spec.finally = self.optional_commands(given.finally.as_ref());
+        spec.folder = given.folder.as_ref().map(|folder| folder.value.clone());
+        let usual_copies = if given.folder.is_some() { DRIVERS } else { 1 };
+        spec.copies = given.copies.as_ref().map_or(usual_copies, |copies| copies.value);
+        spec.repeats = given.repeats.value;
+        spec.pause = given.pause.value;
+        spec.timeout = given.timeout;
+        spec.history = given.history.as_ref().map(|model| model.value.text.to_owned());
+        let machine = self.node(shared.clone(), &NodeOverrides::of_tables(&given.environment, &given.files));
+        spec.environment = machine.environment;
+        spec.files = machine.files;
+        spec.is_spared = given.is_spared;
+
+        if spec.commands().next().is_none() && spec.folder.is_none() {
+            self.refuse(span, "the test has no command", "give `first`, `run`, `finally` or a `folder`");
+        }
+        if let Some(copies) = given.copies.as_ref().filter(|copies| !(1..=COPIES_MAX).contains(&copies.value))
+        {
+            self.refuse(
+                &copies.span,
+                "this is too few or too many",
+                format!("give 1 to {COPIES_MAX} copies"),
+            );
+        }
+        if spec.pause < Duration::from_millis(1) {
+            self.refuse(
+                &given.pause.span,
+                "without a pause, no simulated time would pass",
+                "give at least 1ms",
+            );
+        }
+        if spec.repeats && spec.run.is_empty() {
+            self.refuse(&given.repeats.span, "only `run` can repeat", "add `run`, or leave this out");
+        }
+        if let Some(folder) = &given.folder {
+            if !spec.run.is_empty() {
+                self.refuse(&folder.span, "the test has `run`, too", "leave one of them out");
+            } else if let Some(Err(why)) = here.map(|here| check_test_folder(&here.join(&folder.value))) {
+                self.refuse(&folder.span, why, "the path starts at the scenario's folder");
+            }
+        }
+        spec
+    }
+}

@@ -1,0 +1,216 @@
+//! The tables `[service.NAME]`: their keys, their checks, and the specs that they give.
+
+use std::time::Duration;
+
+use run::commands::Template;
+use run::spec::{ExitPolicy, NodeCommands, Probe, ServiceSpec, SignalName, TestSpec};
+
+use super::commands::NodeOverrides;
+use super::decode::{OneOrMany, TextTable, WithSpan, section};
+use super::diagnostic::{ProblemList, suggest};
+use super::names::{RestartPolicies, Signals, ValidatedName};
+use super::target::Endpoint;
+use super::templates::TemplateReader;
+
+type Text = WithSpan<String>;
+
+/// A label of a host name has at most 63 characters (RFC 1035, section 2.3.4), and a replica's number takes some.
+const NAME_BYTES_MAX: usize = 58;
+/// The limit of `cluster.nodes`, less the test's machine.
+const REPLICAS_MAX: u32 = 999;
+
+section! {
+    /// A service. Its name resolves to its replicas, which are `NAME-1`, `NAME-2` and so on.
+    Service {
+        /// The process of each replica. No shell reads it. A list gives its versions.
+        "command" command: WithSpan<OneOrMany>,
+        /// Number of replicas.
+        "replicas" replicas: WithSpan<u16> = "1",
+        /// Commands that run once on each replica, on the empty disk.
+        "setup" setup: Option<OneOrMany>,
+        /// Further processes of each replica.
+        "beside" beside: Option<OneOrMany>,
+        /// Words that follow the command at a replica's first start.
+        "first-flags" first_flags: Option<Text>,
+        /// Environment variables of all its commands.
+        "environment" environment: TextTable<Text> = "{}",
+        /// Files to write on each replica, by their paths.
+        "files" files: TextTable<Text> = "{}",
+        /// The commands of single replicas, by their numbers.
+        "replica" replica: TextTable<NodeOverrides> = "{}",
+        /// Services that must be ready before this one first starts.
+        "after" after: Option<OneOrMany>,
+        /// When a replica is ready. By default when its process has stayed up for 100ms.
+        "ready" ready: Option<WithSpan<Readiness>>,
+        /// Commands that run on the first replica, when all replicas are ready for the first time.
+        "once" once: Option<OneOrMany>,
+        /// A further condition on each replica, which is tested after `once`.
+        "healthy" healthy: Option<WithSpan<Readiness>>,
+        /// Time for a replica to meet both conditions, at the start and after the faults.
+        #[schemars(with = "String")]
+        "ready-within" ready_within: Duration = "60s",
+        /// Whether the process may exit with status 0.
+        "exits" exits: bool = "false",
+        /// When the process starts again after an exit. One of `no`, `on-failure` or `always`.
+        "restart" restart: ValidatedName<RestartPolicies> = "no",
+        /// The signal of a graceful stop. One of `TERM`, `INT` or `QUIT`.
+        "stop-signal" stop_signal: ValidatedName<Signals> = "TERM",
+        /// Time from that signal until the process is killed.
+        #[schemars(with = "String")]
+        "stop-timeout" stop_timeout: Duration = "10s",
+        /// Whether no fault targets it.
+        "spared" is_spared: bool = "false",
+        /// Whether its replicas hold the same data. Faults may then destroy that of a minority.
+        "replicated" is_replicated: bool = "false",
+    }
+
+    /// Conditions on a replica. All must hold.
+    Readiness {
+        /// A port on which it accepts connections.
+        "port" port: Option<WithSpan<u16>>,
+        /// A path on that port. An HTTP request for it must succeed.
+        "path" path: Option<Text>,
+        /// A regular expression for a line of its output.
+        "output" output: Option<Text>,
+        /// A command that must succeed on its machine.
+        "command" command: Option<Text>,
+        /// Whether its process must have exited with status 0. Such a job is spared from faults.
+        "exit" exit: bool = "false",
+    }
+}
+
+/// Orders the services as their file does, and reports the mistakes that concern several.
+pub(super) fn arrange(services: &mut TextTable<Service>, problems: &mut ProblemList) {
+    services.0.sort_by_key(|(name, _)| name.span.start);
+    let mut total = 0;
+    for (name, service) in &services.0 {
+        if let Some(why) = refuse_name(&name.value, services) {
+            let message = format!("`{}` cannot name a service: {why}", name.value);
+            problems.add_with_help::<()>(
+                name.span.clone(),
+                message,
+                "choose a name such as `db` or `web-api`",
+            );
+        }
+        total += u32::from(service.replicas.value);
+        if service.replicas.value == 0 || total > REPLICAS_MAX {
+            let message = format!("a service has at least one replica, and all have at most {REPLICAS_MAX}");
+            problems.add::<()>(service.replicas.span.clone(), message);
+        }
+    }
+    check_order(services, problems);
+}
+
+fn refuse_name(name: &str, services: &TextTable<Service>) -> Option<&'static str> {
+    let is_letter =
+        |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "-_".contains(letter);
+    let is_replica = name.rsplit_once('-').is_some_and(|(start, number)| {
+        number.parse::<u16>().is_ok() && services.0.iter().any(|(other, _)| other.value == start)
+    });
+    if !name.starts_with(|letter: char| letter.is_ascii_lowercase()) || !name.chars().all(is_letter) {
+        Some("a host name starts with a small letter, and goes on with those, digits, `-` and `_`")
+    } else if name.len() > NAME_BYTES_MAX {
+        Some("it is too long for a host name")
+    } else if is_replica || Endpoint::parse(name).is_some() || [TestSpec::NAME, "localhost"].contains(&name) {
+        Some("a machine has that name")
+    } else {
+        ["nodes", "others"].contains(&name).then_some("a placeholder has that name")
+    }
+}
+
+/// Reports each entry of `after` that names no service, and the first that closes a cycle.
+fn check_order(services: &TextTable<Service>, problems: &mut ProblemList) {
+    let names = Vec::from_iter(services.0.iter().map(|(name, _)| name.value.as_str()));
+    let after = |index: usize| services.0[index].1.after.iter().flat_map(|list| &list.0);
+    let place = |name: &Text| names.iter().position(|known| *known == name.value);
+    let mut waiting = Vec::from_iter(0..names.len());
+    for unknown in waiting.iter().flat_map(|index| after(*index)).filter(|name| place(name).is_none()) {
+        let help = suggest(&unknown.value, names.iter().copied());
+        problems.add_with_help::<()>(
+            unknown.span.clone(),
+            format!("there is no service `{}`", unknown.value),
+            help,
+        );
+    }
+    let awaited = |index: usize, waiting: &[usize]| {
+        after(index).find_map(|name| Some((name, place(name).filter(|other| waiting.contains(other))?)))
+    };
+    while let Some(free) = waiting.iter().position(|index| awaited(*index, &waiting).is_none()) {
+        waiting.remove(free);
+    }
+    // Each service that is left waits for another one. So a walk along them comes back to one.
+    let mut path = Vec::from_iter(waiting.first().copied());
+    while let Some((entry, next)) = path.last().and_then(|index| awaited(*index, &waiting)) {
+        if let Some(start) = path.iter().position(|index| *index == next) {
+            let cycle = Vec::from_iter(path[start..].iter().chain([&next]).map(|index| names[*index]));
+            let message = format!("the services wait for each other: {}", cycle.join(" after "));
+            problems.add_with_help::<()>(entry.span.clone(), message, "leave one of these entries out");
+            return;
+        }
+        path.push(next);
+    }
+}
+
+impl TemplateReader<'_> {
+    /// Converts a service. `shared` has the variables of all services.
+    pub(super) fn service(&mut self, name: &str, given: &Service, shared: &NodeCommands) -> ServiceSpec {
+        let Service { command, setup, beside, first_flags, environment, files, .. } = given.clone();
+        let usual = NodeOverrides { command: Some(command), setup, beside, first_flags, environment, files };
+        let mut spec = ServiceSpec::default();
+        spec.name = name.to_owned();
+        spec.replicas = given.replicas.value;
+        spec.usual = self.node(shared.clone(), &usual);
+        for (key, overrides) in &given.replica.0 {
+            match key.value.parse().ok().filter(|number| (1..=spec.replicas).contains(number)) {
+                Some(number) => _ = spec.of_replicas.insert(number, self.node(spec.usual.clone(), overrides)),
+                None => {
+                    let help = format!("its replicas have the numbers 1 to {}", spec.replicas);
+                    self.refuse(&key.span, format!("{name} has no replica `{}`", key.value), help);
+                }
+            }
+        }
+        spec.after = given.after.iter().flat_map(|list| &list.0).map(|name| name.value.clone()).collect();
+        spec.ready = given.ready.as_ref().map(|given| self.probe(given)).unwrap_or_default();
+        spec.once = self.optional_commands(given.once.as_ref());
+        spec.healthy = given.healthy.as_ref().map(|given| self.probe(given)).unwrap_or_default();
+        spec.ready_within = given.ready_within;
+        let is_job = spec.ready.has_exited || spec.healthy.has_exited;
+        spec.on_exit = match given.restart.text {
+            "always" => ExitPolicy::RestartAlways,
+            "on-failure" => ExitPolicy::RestartOnFailure,
+            _ if given.exits || is_job => ExitPolicy::MaySucceed,
+            _ => ExitPolicy::Never,
+        };
+        let signal = SignalName::ALL.iter().find(|(name, _)| *name == given.stop_signal.text);
+        spec.stop_signal = signal.expect("the signal was validated during decoding").1;
+        spec.stop_timeout = given.stop_timeout;
+        // A reboot would run a job again.
+        spec.is_spared = given.is_spared || is_job;
+        spec.is_replicated = given.is_replicated;
+        spec
+    }
+
+    fn probe(&mut self, WithSpan { value: given, span }: &WithSpan<Readiness>) -> Probe {
+        let mut probe = Probe::default();
+        probe.port = given.port.as_ref().map(|port| port.value);
+        probe.path = given.path.as_ref().map(|path| self.checked(path, Template::parse_with));
+        probe.output = given.output.as_ref().map(|pattern| self.pattern(pattern));
+        probe.command = given.command.as_ref().map(|command| self.command(command));
+        probe.has_exited = given.exit;
+        if probe == Probe::default() {
+            self.refuse(span, "this names no condition", "give a `port`, a line of `output` or a `command`");
+        }
+        if let Some(port) = given.port.as_ref().filter(|port| port.value == 0) {
+            self.refuse(&port.span, "no server listens on port 0", "give a port from 1 to 65535");
+        }
+        if let Some(path) = &given.path
+            && (given.port.is_none()
+                || !path.value.starts_with('/')
+                || path.value.contains(char::is_whitespace))
+        {
+            let help = "for example { port = 8000, path = \"/health\" }";
+            self.refuse(&path.span, "a path needs a `port`, starts with `/` and has no spaces", help);
+        }
+        probe
+    }
+}
