@@ -54,6 +54,7 @@ finish() {
 is_installed() {
     case $1 in
     binutils) command -v size ;;
+    etcd-client) command -v etcdctl ;;
     etcd-server) command -v etcd ;;
     fonts-dejavu-core) fc-list --quiet 'DejaVu Sans' ;;
     golang-github-coreos-bbolt-dev) [ -d /usr/share/gocode/src/go.etcd.io/bbolt ] ;;

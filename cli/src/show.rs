@@ -8,7 +8,7 @@ use testbed::report::{Fired, GuestReport, NodeAnswers};
 use testbed::spec::MaelstromSpec;
 use testbed::timeline::NodeNames;
 use testbed::view::wording::{headline, plain};
-use testbed::{Bug, RunResult, Verdict};
+use testbed::{Bug, Report, RunResult, Verdict};
 
 use crate::properties;
 use crate::term::{OutputStream, Style, Terminal};
@@ -32,9 +32,24 @@ pub(crate) fn verdict(verdict: &Verdict, out: OutputStream, term: &Terminal) -> 
 }
 
 /// A line of a list of faults.
-pub(crate) fn fault(fired @ Fired { at, name, because, .. }: &Fired, names: &NodeNames) -> String {
+fn fault(fired @ Fired { at, name, because, .. }: &Fired, names: &NodeNames) -> String {
     let cause = if *because == format!("at {at}") { String::new() } else { format!(" ({})", plain(because)) };
     format!("  {} {name}{cause}: {}\n", plain(&at.to_string()), plain(&fired.description_with(names)))
+}
+
+/// The faults that fired, under a heading. Without `verbose`, a run of commands gets only the latest.
+pub(crate) fn faults(spec: &RunSpec, report: &Report, verbose: bool) -> String {
+    let fired = report.faults().count();
+    let mut text = if fired > 0 { "faults\n".to_owned() } else { String::new() };
+    // A long list would push the output of a command, which is its evidence, off the screen.
+    let is_cut = spec.system.commands.is_some() && !verbose;
+    let earlier = if is_cut { fired.saturating_sub(LAST_FAULTS) } else { 0 };
+    if earlier > 0 {
+        let _ = writeln!(text, "  {earlier} earlier ones; --verbose lists them");
+    }
+    let names = spec.node_names();
+    text.extend(report.faults().skip(earlier).map(|fired| fault(fired, &names)));
+    text
 }
 
 /// The last line of a failure's summary.
@@ -243,22 +258,14 @@ pub(crate) fn report(
         text += &answer_table(answers, &names);
         text += &properties::run_table(&guests.properties, verbose);
     }
-    let shown = report.counts().filter(|(_, n)| verbose || *n > 0);
+    // Most situations are those of the built-in servers, and no command can reach them.
+    let shown = report.counts().filter(|(_, n)| *n > 0 || verbose && guests.is_none());
     let table_lines: Vec<_> = shown.map(|(name, n)| vec![name.to_owned(), count(n)]).collect();
     if !table_lines.is_empty() {
         text += "what happened\n";
     }
     text += &table(2, &table_lines);
-    if report.faults().next().is_some() {
-        text += "faults\n";
-    }
-    // A long list would push the output of a command, which is its evidence, off the screen.
-    let is_cut = spec.system.commands.is_some() && !verbose;
-    let earlier = if is_cut { report.faults().count().saturating_sub(LAST_FAULTS) } else { 0 };
-    if earlier > 0 {
-        let _ = writeln!(text, "  {earlier} earlier ones; --verbose lists them");
-    }
-    text.extend(report.faults().skip(earlier).map(|fired| fault(fired, &names)));
+    text += &faults(spec, report, verbose);
     if report.verdict == Verdict::Ok {
         text += &unreached(report.bug, out, term);
         if operations.invoked > 0 && operations.answered == 0 {

@@ -28,6 +28,8 @@ mod losses;
 mod maelstrom;
 mod nesting;
 mod new;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod own_systems;
 #[cfg(unix)]
 mod pages;
 mod pipeline;

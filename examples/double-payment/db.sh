@@ -8,7 +8,7 @@ for folder in /usr/lib/postgresql/*/bin; do
 done
 
 if [ "$1" = init ]; then
-    initdb --pgdata db --username postgres --no-sync --no-locale --wal-segsize 1
+    initdb --pgdata db --username postgres --no-sync --no-locale --encoding UTF8 --wal-segsize 1
     echo 'host all all all trust' >>db/pg_hba.conf
     cat >>db/postgresql.conf <<SETTINGS
 shared_buffers = 4MB

@@ -10,7 +10,7 @@ use seedbed::testbed::commands::examine_host;
 use seedbed::testbed::report::{Ending, FindingKind, LossCause};
 use seedbed::testbed::scenario::Scenario;
 use seedbed::testbed::{RunContext, Seed, Verdict, run_spec};
-use seedbed::{States, Testbed};
+use seedbed::{States, Testbed, Trial};
 use serde_json::Value;
 
 use crate::failures::{assert_mentions, calm, failure_of};
@@ -180,4 +180,29 @@ done"#;
     assert_eq!((loss.cause, loss.is_acknowledged), (LossCause::NoSync, true));
     let key = loss.path.as_ref().and_then(|path| path.strip_prefix("/data/")).expect("it was in a file");
     assert!(violation.message.starts_with(&format!("get({key})")), "{violation:?}");
+}
+
+#[seedbed::test(scenario = "../scenarios/quickstart.toml", seeds = 0..1, set = "name='as-it-is'", sometimes = ["bit-flip"])]
+#[should_panic(expected = "not reached as often as asked in 1 runs")]
+fn function_without_parameters_and_result_runs_its_scenario() {}
+
+#[test]
+fn scenario_with_services_passes_shrinks_and_needs_its_properties() {
+    if !can_supervise() {
+        return;
+    }
+    let trial = || Trial::new("commands::own_system").scenario("tests/own_system.toml").seeds(0..4);
+    let failure = |set: &'static str| {
+        let panic = std::panic::catch_unwind(|| trial().set(set).run_scenario(|| {}));
+        *panic.expect_err("the test should fail").downcast::<String>().expect("a failure has a message")
+    };
+    trial().run_scenario(|| {});
+    assert_mentions(
+        &failure("service.a.environment.FRAGILE='yes'"),
+        &["a-1 stopped", "shrunk to 1 fault, from"],
+    );
+    assert_mentions(
+        &failure("operator.look.command='false'"),
+        &["never true: the operator's `look` succeeds"],
+    );
 }

@@ -79,8 +79,11 @@ impl Explanation {
     /// The chance at `points` evenly spaced times, from the start to the last moment.
     pub fn evenly(&self, points: u64) -> impl Iterator<Item = Chance> {
         let end = self.curve.last().map_or(Time::ZERO, |last| last.at);
-        let latest =
-            |at| self.curve.iter().rfind(|chance| chance.at <= at).map(|chance| Chance { at, ..*chance });
+        // The curve begins only after a run's start-up.
+        let latest = |at| {
+            let chance = self.curve.iter().rfind(|chance| chance.at <= at).or(self.curve.first())?;
+            Some(Chance { at, ..*chance })
+        };
         evenly(end, points).filter_map(latest)
     }
 }

@@ -50,7 +50,7 @@ pub use ::run::{
     commands, cost, measure, monitor, nemesis, plan, programs, report, spec, trail, usual, watch, workload,
 };
 pub use compat::{client, run, run_plan as run, run_within};
-pub use contract::{Bug, Bugs, Control, Engine, EngineError, NodeId, Seed, TornTail};
+pub use contract::{Bug, Bugs, Control, Engine, EngineError, NodeId, Seed, Time, TornTail};
 #[cfg(feature = "explore")]
 pub use explore;
 pub use registry::{run_spec, run_spec_within};

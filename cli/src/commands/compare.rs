@@ -186,7 +186,8 @@ fn compare<'a>(
         }
     }
     let curves = curves.into_iter().map(|curves| curves.into_inner().expect(POISONED)).collect();
-    let variants = Variants::new(cells.iter().map(Cell::name).collect(), measured);
+    let mut variants = Variants::new(cells.iter().map(Cell::name).collect(), measured);
+    variants.needs_answers = cells.iter().any(|cell| cell.scenario.has_clients());
     Ok(Comparison { args, experiment, variants, whole_runs, curves, interrupted, took: watch.elapsed() })
 }
 

@@ -115,7 +115,7 @@ fn play_replay(args: &PlayArgs, term: &Terminal) -> Result<(Chapter, Timeline), 
                 replay.spec.bugs = Bugs(args.bug);
             }
             let (run, timeline) = args.view.record(&replay.spec, term);
-            Ok((chapter(&args.file, &replay, &run.report), timeline))
+            Ok((chapter(&args.file, &replay, &run), timeline))
         }
         ReplayFile::Exploration(mut trace) => {
             if let Some(why) = args.bug.and_then(|bug| spared_by(&trace.exploration, bug)) {

@@ -99,6 +99,10 @@ fn replay_run(
     } else if same {
         text += &format!("reproduced  {}\n", show::verdict(&report.verdict, out, term));
         text += &show::evidence(&report.verdict);
+        // The evidence of a user's own test does not say what happened before.
+        if replay.spec.has_start_up() {
+            text += &show::faults(&replay.spec, report, true);
+        }
         text += &format!("digest      {}\n", report.digest);
         Exit::of(&report.verdict)
     } else {

@@ -42,7 +42,7 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
     let mut line = ProgressLine::new(term);
     line.begin("repeating the failure");
     let proceed = |progress: Progress| {
-        line.show(format!("{}, down to {}", counted(progress.runs, "run"), size(&progress.size)));
+        line.show(format!("{}, down to {} simulated", counted(progress.runs, "run"), size(&progress.size)));
         !stop.load(Ordering::Relaxed)
     };
     // This version may be unable to parse the scenario of an old replay.
@@ -122,8 +122,7 @@ fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term
     }
     text += &format!("verdict     {}\n", show::verdict(&shrunk.report.verdict, out, term));
     text += &show::evidence(&shrunk.report.verdict);
-    let names = shrunk.spec.node_names();
-    text.extend(shrunk.report.faults().map(|fired| show::fault(fired, &names)));
+    text += &show::faults(&shrunk.spec, &shrunk.report, true);
     let again = replay_line(path, shrunk.spec.system.commands.is_some());
     text + &show::reproduce_line(&again, out, term)
 }

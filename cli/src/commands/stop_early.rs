@@ -8,7 +8,7 @@ use std::time::Duration;
 use testbed::replay::SavedRun;
 use testbed::timeline::NodeNames;
 use testbed::units::format_duration;
-use testbed::{DiskEntry, FileView, NodeId, RunContext, RunResult};
+use testbed::{DiskEntry, FileView, NodeId, RunContext, RunResult, RunSpec, Time};
 
 use super::replay::chapter;
 use crate::args::ReplayArgs;
@@ -36,17 +36,11 @@ pub(super) fn run(
     }
     let mut views = args.view.prepare(file, 1, term)?;
     let mut spec = replay.spec.clone();
-    if let Some(until) = args.until {
-        let end = Duration::from_nanos(spec.until.0);
-        if until > end {
-            let what = format!("--until {} is beyond the run's end at {}", format_duration(until), span(end));
-            warn(&what, "give an earlier time, or leave out --until");
-        }
-        spec.until.0 = spec.until.0.min(until.as_nanos().try_into().unwrap_or(u64::MAX));
-        // These judge a whole run.
-        spec.read_back.at_end &= until > end;
-        spec.checks.liveness = spec.checks.liveness.filter(|_| spec.until >= spec.quiet_from);
-        spec.expectations.clear();
+    let until = args.until.map(|until| Time(until.as_nanos().try_into().unwrap_or(u64::MAX)));
+    // The times of such a spec count from the end of its start-up, and a shorter load would end with the last commands.
+    let stop_at = until.filter(|_| spec.has_start_up());
+    if let Some(until) = until.filter(|_| stop_at.is_none()) {
+        shorten(&mut spec, until);
     }
     let cores = args.keep.clone().filter(|_| args.cores);
     if let Some(folder) = &cores {
@@ -54,9 +48,14 @@ pub(super) fn run(
     }
     let (run, timeline) = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let mut context = RunContext::tracing(trace);
-        (context.keep_disks, context.cores) = (args.keep.is_some(), cores);
+        context.keep_disks = args.keep.is_some();
+        context.cores = cores;
+        context.stop_at = stop_at;
         args.view.run(&spec, context, &mut || None, term).expect("a run without limits should finish")
     })?;
+    if let Some(until) = stop_at {
+        warn_if_beyond(until, run.report.simulated);
+    }
     let mut text = format!("stopped     at {:?}\n", Duration::from_nanos(run.report.simulated.0));
     if let Some(folder) = &args.keep {
         keep(&run, &spec.node_names(), folder).map_err(|error| Problem::Write(folder.clone(), error))?;
@@ -67,6 +66,23 @@ pub(super) fn run(
         views.add(&chapter(file, replay, &run), timeline)?;
     }
     views.finish().map(|()| Exit::Holds)
+}
+
+fn shorten(spec: &mut RunSpec, until: Time) {
+    warn_if_beyond(until, spec.until);
+    // These judge a whole run.
+    spec.read_back.at_end &= until > spec.until;
+    spec.until = spec.until.min(until);
+    spec.checks.liveness = spec.checks.liveness.filter(|_| spec.until >= spec.quiet_from);
+    spec.expectations.clear();
+}
+
+fn warn_if_beyond(until: Time, end: Time) {
+    if until > end {
+        let [until, end] = [until, end].map(|time| Duration::from_nanos(time.0));
+        let what = format!("--until {} is beyond the run's end at {}", format_duration(until), span(end));
+        warn(&what, "give an earlier time, or leave out --until");
+    }
 }
 
 /// Writes a folder and a log for each node, as in `n1/` and `n1.log`. A simulated path has no `..`, so none leaves the folder.

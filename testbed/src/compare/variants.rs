@@ -14,6 +14,8 @@ pub struct Variants {
     pub names: Vec<String>,
     /// The outcomes of each.
     pub outcomes: Vec<Vec<Outcome>>,
+    /// Whether a run must answer operations. A user's own test may have none.
+    pub needs_answers: bool,
 }
 
 /// The variants that have a value of one metric, by their indices. The first list is not empty, nor is the last.
@@ -33,7 +35,7 @@ impl Variants {
     /// If their numbers differ, or there are none.
     pub fn new(names: Vec<String>, outcomes: Vec<Vec<Outcome>>) -> Self {
         assert!(!names.is_empty() && names.len() == outcomes.len(), "each variant needs a name and outcomes");
-        Self { names, outcomes }
+        Self { names, outcomes, needs_answers: true }
     }
 
     /// A variant's value of the metric at an index of [`METRICS`].
@@ -65,8 +67,8 @@ impl Variants {
     /// The runs of a variant that failed, or that answered no operation after the warm-up.
     pub fn flawed(&self, variant: usize) -> Vec<&Outcome> {
         let throughput = index("throughput");
-        let has_answers = |outcome: &Outcome| outcome.figures[throughput] > 0.0;
-        self.outcomes[variant].iter().filter(|it| it.wrong.is_some() || !has_answers(it)).collect()
+        let has_worked = |outcome: &Outcome| !self.needs_answers || outcome.figures[throughput] > 0.0;
+        self.outcomes[variant].iter().filter(|it| it.wrong.is_some() || !has_worked(it)).collect()
     }
 
     /// A variant's mean of the metric with this name.

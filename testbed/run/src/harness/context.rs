@@ -37,6 +37,8 @@ pub struct RunContext {
     pub keep_disks: bool,
     /// An existing folder. It gets a core file of each process that a node's commands have at the end.
     pub cores: Option<PathBuf>,
+    /// The run ends undecided at this time, with no recovery and no final check.
+    pub stop_at: Option<Time>,
     /// Gets the simulated time before each poll of the limits, and [`Time::FAR`] once only the checks remain.
     pub reached: Rc<Cell<Time>>,
 }

@@ -74,6 +74,7 @@ pub struct Harness<M> {
     pub(crate) has_own_watchdog: bool,
     activity: Arc<Activity>,
     keep_disks: bool,
+    stop_at: Time,
     reached: Rc<Cell<Time>>,
     /// The sample at the end of the warm-up.
     warm: Option<Sample>,
@@ -84,6 +85,8 @@ pub struct Harness<M> {
 /// Completes the ending of a run that stopped at this time, with the facts that only one kind of system has.
 type Review = Box<dyn FnOnce(Ending, &Records, &[Fired], Time) -> Ending>;
 
+const STOPPED: &str = "the run was stopped before its end";
+
 /// The reason why a run ended before its time.
 enum EarlyStopReason {
     /// The outcome is certain.
@@ -92,6 +95,12 @@ enum EarlyStopReason {
     Limit(Exceeded),
     /// The cluster answers again, and a search needs no more of the run.
     Recovered,
+}
+
+impl EarlyStopReason {
+    fn undecided(what: impl Into<String>) -> Self {
+        Self::Ending(Ending::Undecided(what.into()))
+    }
 }
 
 impl From<Violation> for EarlyStopReason {
@@ -118,6 +127,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             keep_history,
             keep_disks,
             cores: _,
+            stop_at,
             reached,
         } = context;
         let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
@@ -151,6 +161,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             has_own_watchdog: false,
             activity,
             keep_disks,
+            stop_at: stop_at.unwrap_or(Time::FAR),
             reached,
             warm: None,
             loaded: None,
@@ -292,7 +303,10 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 until = world.now();
             }
             let spec = &*self.spec;
-            let Some(event) = system.next_event(world, until) else {
+            let Some(event) = system.next_event(world, until.min(self.stop_at)) else {
+                if self.stop_at < until {
+                    return Some(EarlyStopReason::undecided(STOPPED));
+                }
                 if until < spec.until {
                     let records = &records.borrow();
                     // An early end must not fail a run. A longer tail may yet bring a cost within its budget.

@@ -16,12 +16,12 @@ use sim::Event;
 
 use super::expectations::MetricSnapshots;
 use super::system::SystemUnderTest;
-use super::{EarlyStopReason, Harness};
+use super::{EarlyStopReason, Harness, STOPPED};
 use crate::history::progress::OperationProgress;
 use crate::nemesis::{Nemesis, Wake};
 use crate::observe;
+use crate::report::Violation;
 use crate::report::limit::Ask;
-use crate::report::{Ending, Violation};
 use crate::spec::RunSpec;
 
 impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
@@ -54,13 +54,13 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         nemesis: &mut Nemesis,
         exceeded: &mut Ask<'_>,
     ) -> Option<EarlyStopReason> {
-        let undecided = |what: String| Some(EarlyStopReason::Ending(Ending::Undecided(what)));
         for _ in 0..self.spec.events {
-            match system.next_event(&self.world, Time::FAR) {
+            match system.next_event(&self.world, self.stop_at) {
                 Some(Event::Control(number)) => nemesis.on_wake(Wake::decode(number), system),
                 Some(event) => system.deliver(event),
+                None if self.stop_at < Time::FAR => return Some(EarlyStopReason::undecided(STOPPED)),
                 // Only a replay that was edited can have such a cycle.
-                None => return undecided("the services wait for each other".to_owned()),
+                None => return Some(EarlyStopReason::undecided("the services wait for each other")),
             }
             if let Some(ending) = system.ending() {
                 return Some(EarlyStopReason::Ending(ending));
@@ -75,7 +75,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 return None;
             }
         }
-        undecided(format!("the budget of {} events ended before the services were ready", self.spec.events))
+        let what = format!("the budget of {} events ended before the services were ready", self.spec.events);
+        Some(EarlyStopReason::undecided(what))
     }
 
     fn plan_load(&self, system: &impl SystemUnderTest, nemesis: &mut Nemesis) {

@@ -51,6 +51,8 @@ impl TimelineEventConverter {
             Sight::Sent { id, from, to, message } => (from, What::Send { id, to, text: message }),
             Sight::Delivered { id, to } => (to, What::Receive(id)),
             Sight::Lost { id, why } => return timeline.push(at, None, What::Lose(id, why)),
+            // Services open a connection for each request, and most end with a reset.
+            Sight::Disconnected { .. } if !timeline.names.all().is_empty() => return,
             Sight::Disconnected { at, peer } => {
                 (at, What::Prompt(Rc::new(format!("loses its connection to {peer}"))))
             }

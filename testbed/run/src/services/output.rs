@@ -111,6 +111,11 @@ impl OutputLog {
             .add_to(violation, &self.names.of(machine));
     }
 
+    /// The latest line of a machine that looks like an error.
+    pub(crate) fn last_error(&self, machine: Address) -> Option<String> {
+        self.machines.borrow().get(&machine)?.excerpt.errors().next().map(str::to_owned)
+    }
+
     pub(crate) fn last_line(&self, machine: Address) -> Option<String> {
         self.machines.borrow().get(&machine)?.excerpt.last_line().map(str::to_owned)
     }

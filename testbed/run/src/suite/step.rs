@@ -10,6 +10,7 @@ use program::time::timeout;
 use super::Session;
 use super::history::HistoryWriter;
 use crate::report::{Ending, PropertyKind, Violation};
+use crate::services::deployment::Deployment;
 use crate::services::lifecycle::Phase;
 use crate::services::machine::{ANSWER_BYTES_MAX, GuestMachine, GuestProcess};
 use crate::services::readiness::undecided;
@@ -153,6 +154,14 @@ impl Session<'_> {
         let shape = cause.map_or_else(|| step.name.clone(), |cause| format!("{}/{cause}", step.name));
         let mut violation = Violation::new("test", message).with_shape(shape);
         process.excerpt.borrow().add_to(&mut violation, "the command");
+        // A request that fails has its cause in a server.
+        let Deployment { expander, output, .. } = &*self.suite.deployment;
+        for node in expander.nodes().filter(|node| *node != self.suite.spec.node) {
+            let error = output.last_error(node.into());
+            violation
+                .evidence
+                .extend(error.map(|line| format!("the last error of {}: {line}", expander.names.of(node))));
+        }
         violation
     }
 }

@@ -25,6 +25,7 @@ mod files;
 mod leaders;
 mod log;
 mod operations;
+mod output;
 mod rank;
 mod reaction;
 mod recovery;
@@ -172,6 +173,9 @@ fn explain(draft: &mut Draft<'_>, blame: &Blame) {
         }
     }
     files::tell(draft);
+    if !draft.timeline.names.all().is_empty() {
+        output::tell(draft);
+    }
     draft.steps.last_mut().into_iter().for_each(|last| last.rank = Importance::Failure);
     rank::add_context(draft);
 }
