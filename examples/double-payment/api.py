@@ -10,7 +10,7 @@ import psycopg
 
 Database = psycopg.Connection[tuple[Any, ...]]
 
-IS_FIXED = os.environ.get("FIXED") == "1"
+IS_FIXED = os.environ.get("FIXED") == "yes"
 
 SCHEMA = """
 CREATE TABLE IF NOT EXISTS accounts (name text PRIMARY KEY, cents integer);

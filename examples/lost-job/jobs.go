@@ -61,7 +61,7 @@ func insist(words ...string) string {
 
 // take returns the next job, or the empty string.
 func take(worker string) string {
-	if os.Getenv("FIXED") != "1" {
+	if os.Getenv("FIXED") != "yes" {
 		// From here on, only this process knows the job.
 		return insist("LPOP", "jobs")
 	}

@@ -6,7 +6,7 @@ import time
 import uuid
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
-IS_FIXED = os.environ.get("FIXED") == "1"
+IS_FIXED = os.environ.get("FIXED") == "yes"
 
 LEASE_MILLISECONDS = 300
 # It stands for the real work between the read and the write.

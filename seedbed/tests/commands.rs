@@ -182,7 +182,7 @@ done"#;
     assert!(violation.message.starts_with(&format!("get({key})")), "{violation:?}");
 }
 
-#[seedbed::test(scenario = "../scenarios/quickstart.toml", seeds = 0..1, set = "name='as-it-is'", sometimes = ["bit-flip"])]
+#[seedbed::test(scenario = "../scenarios/quickstart.toml", seeds = 0..1, set = "name='as-it-is'", sometimes = ["disk-damaged"])]
 #[should_panic(expected = "not reached as often as asked in 1 runs")]
 fn function_without_parameters_and_result_runs_its_scenario() {}
 

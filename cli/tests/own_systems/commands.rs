@@ -47,6 +47,19 @@ fn run_that_nothing_else_judges_must_end() {
 }
 
 #[test]
+fn run_that_ends_before_any_fault_gets_a_warning() {
+    let Some(dir) = scenario("too-short", "") else { return };
+    let keys = |more| {
+        format!(
+            "swarm = {{ on = 1, every = '1s', kinds = ['kill'] }}\ntest = {{ run = 'true'{more} }}\n{IDLE}"
+        )
+    };
+    assert!(!run(&dir, &keys(", repeat = true")).exits(0).out.contains("warning"));
+    has(&run(&dir, &keys("")).exits(0).out, &["warning no fault struck during `test.run`"]);
+    has(&dir.line("sweep s.toml --seeds 0..9 --set swarm.on=0.5").exits(0).out, &["no fault struck"]);
+}
+
+#[test]
 fn copies_run_at_once_and_may_repeat() {
     let Some(dir) = scenario("copies", "") else { return };
     dir.write("copy.sh", "echo \"> $SEEDBED_COPY\"; sleep 0.3");

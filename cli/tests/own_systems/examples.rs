@@ -17,7 +17,7 @@ fn fails_until_fixed(dir: &TestDir, service: &str, fault: &str, finding: &str) {
     let run =
         format!("run app/scenario.toml --set swarm.on=0 --set budget.time=4s --set fault=[{{{fault}}}]");
     has(&line(dir, &run).exits(1).out, &[finding]);
-    line(dir, &format!("{run} --set service.{service}.environment.FIXED='1'")).exits(0);
+    line(dir, &format!("{run} --set service.{service}.environment.FIXED=yes")).exits(0);
 }
 
 #[test]

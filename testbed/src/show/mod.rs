@@ -38,9 +38,7 @@ pub fn record_within(
     exceeded: &mut Ask<'_>,
 ) -> Result<(RunResult, Timeline), Unfinished> {
     let mut once = |keep, logging: Option<Logging>, mut context: RunContext| {
-        let mut timeline = Timeline::new(&spec.system.to_string(), spec.world.nodes, keep);
-        timeline.names = spec.node_names();
-        let recorder = Recorder::new(timeline);
+        let recorder = Recorder::new(Timeline::new(&spec.system.to_string(), spec.world.nodes, keep));
         context.recorder = recorder.clone();
         let run = || run_spec_within(spec, context, exceeded);
         let result = match logging {

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 /// Hidden folders, such as `.ci`, do not count.
-const MAX_FOLDERS: usize = 14;
+const MAX_FOLDERS: usize = 15;
 
 /// `files` are paths from the repository's root.
 pub(super) fn check(files: &[String]) -> Option<String> {

@@ -142,6 +142,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         if traces_only_content {
             world.trace_only_content();
         }
+        recorder.with(|timeline| timeline.names = spec.node_names());
         observe::begin(&recorder, &world, running);
         let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, &recorder)));
         let (judge, alarms) = (HistoryCheck::new(spec, keep_history), SharedAlarms::default());

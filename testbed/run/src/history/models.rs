@@ -41,6 +41,7 @@ pub(crate) fn judge_recording(
 }
 
 /// The check of a run's calls, by a model and the spec's `check.history`.
+#[cfg_attr(not(supervises), expect(dead_code, reason = "only commands have such a check"))]
 pub(crate) fn call_check(spec: &RunSpec, model: AnyModel) -> HistoryCheckFn {
     let consistency = spec.consistency();
     let level = IsolationLevel::named(&spec.checks.history);

@@ -18,6 +18,8 @@ pub enum RunWarning {
     NoReads,
     /// The run has no client, no test, no assertion and no pattern of output.
     NoChecks,
+    /// No fault struck during the test's `run`. It may have ended too soon.
+    RunWithoutFaults,
 }
 
 impl fmt::Display for RunWarning {
@@ -26,6 +28,7 @@ impl fmt::Display for RunWarning {
             Self::SilentNode(node) => write!(f, "{node} never answered a client"),
             Self::IdleFault(name) => write!(f, "the fault `{name}` never fired"),
             Self::NoReads => f.write_str("the workload has no reads, so a lost write cannot show"),
+            Self::RunWithoutFaults => f.write_str("no fault struck during `test.run`"),
             Self::NoChecks => f.write_str("only exits were checked; add a [test], a client or assertions"),
         }
     }

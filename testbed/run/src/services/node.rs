@@ -6,10 +6,10 @@ use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
-use contract::NodeId;
+use contract::{NodeId, Time};
 use futures::future::{Either, LocalBoxFuture, join_all, select, select_all};
 use process::{Command, DATA, Exit, StopSignal};
-use program::time::{Instant, sleep, timeout};
+use program::time::{sleep, timeout};
 
 use super::deployment::Deployment;
 use super::machine::{GuestMachine, GuestProcess, await_last_lines};
@@ -48,7 +48,7 @@ struct RunningProcess<'a> {
     process: &'a Process,
     guest: Rc<GuestProcess>,
     program: String,
-    started: Instant,
+    started: Time,
 }
 
 /// Runs one version of a node, until a process ends that should not, or it is asked to stop. The error says how.
@@ -141,7 +141,7 @@ impl<'a> Boot<'a> {
             Some(console) => console.start(self.node, &self.machine, &command).await,
             None => self.machine.start(&command, false).await,
         };
-        RunningProcess { process, guest, program: command.program, started: Instant::now() }
+        RunningProcess { process, guest, program: command.program, started: self.deployment.now() }
     }
 
     async fn serve(&mut self, process: &'a Process) {
@@ -191,7 +191,7 @@ impl<'a> Boot<'a> {
         let what = format!("restarts its process, which {exit}");
         self.deployment.output.mark(self.deployment.now(), self.node.into(), what);
         program::sometimes("process-restarted");
-        if ended.started.elapsed() > RESTART_PAUSE_MAX {
+        if self.deployment.now().since(ended.started) > RESTART_PAUSE_MAX {
             self.restart_pause = RESTART_PAUSE;
         }
         sleep(self.restart_pause).await;

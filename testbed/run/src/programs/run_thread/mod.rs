@@ -68,6 +68,7 @@ pub fn run_on_own_thread(
         keep_history,
         keep_disks,
         cores,
+        stop_at,
         reached,
     } = context;
     let callbacks = Callbacks { trace, log: replace_log_sink(None), reached, exceeded };
@@ -92,6 +93,7 @@ pub fn run_on_own_thread(
             keep_history,
             keep_disks,
             cores,
+            stop_at,
             reached: Rc::clone(&reached),
         };
         replace_log_sink(is_logged.then(|| link.log_sink()));

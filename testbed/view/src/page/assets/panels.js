@@ -33,7 +33,7 @@ function nodesPanel(run, group, cursor) {
       crash !== undefined && `At ${run.time(run.at[crash], 3)} it ${run.texts[run.text[crash]]}.`,
     ];
     return el('tr', {},
-      el('th', { scope: 'row' }, run.names[node]),
+      el('th', { scope: 'row', class: 'short' }, run.names[node]),
       el('td', { class: 'short' }, holding >= 0 ? run.standing(holding) : run.isDown(node, cursor) ? 'down' : run.groups ? 'no role' : 'up'),
       el('td', {}, run.holdings.commit[holding]),
       columns.map(([from]) => logCell(run, holding, from)),
