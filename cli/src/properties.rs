@@ -18,10 +18,11 @@ pub(crate) fn sum_table(properties: &Properties, verbose: bool) -> String {
 
 /// The table of one run.
 pub(crate) fn run_table(properties: &Properties, verbose: bool) -> String {
-    let cells = |runs: PropertyRuns| {
-        // Another run may still reach it.
-        let status = runs.status().to_string().replace("never", "not");
-        vec![status]
+    // The word "never" needs a whole sweep.
+    let cells = |runs: PropertyRuns| match runs.status() {
+        PropertyStatus::NeverReached => vec!["not reached".to_owned()],
+        PropertyStatus::NeverTrue => vec!["not true".to_owned()],
+        status => vec![status.to_string()],
     };
     let heading = if properties.is_empty() { "" } else { "properties\n" };
     heading.to_owned() + &rows(properties, verbose, None, cells)

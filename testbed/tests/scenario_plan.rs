@@ -303,10 +303,13 @@ fn schema_lists_every_key_and_requires_only_the_scenario_name() {
             "maelstrom",
             "name",
             "net",
+            "operator",
             "placement",
             "row",
+            "service",
             "swarm",
             "tags",
+            "test",
             "transactions",
             "workload"
         ]

@@ -81,7 +81,7 @@ fn only_the_merged_shards_need_to_reach_a_property() {
     dir.line("sweep s.toml --seeds 0..1").exits(3);
     dir.line("sweep plan s.toml --seeds 0..8 --shard-seeds 1 --out shards").exits(0);
     for shard in 0..8 {
-        dir.line(&format!("sweep shard shards {shard}")).exits(0);
+        dir.line(&format!("sweep shard shards --index {shard}")).exits(0);
     }
     has(&dir.line("sweep merge shards").exits(0).out, &["side-0", "side-1"]);
 }

@@ -23,6 +23,15 @@ fn failing_command_is_a_finding_with_its_stage_and_output() {
 }
 
 #[test]
+fn only_the_test_gets_the_path_of_a_folder() {
+    let Some(dir) = scenario("folder-word", "") else { return };
+    dir.write("cases/one", "");
+    let keys =
+        "service.a = { setup = 'mkdir cases', command = 'sleep 9' }\ntest.first = ['ls cases', 'touch .']";
+    run(&dir, keys).exits(0);
+}
+
+#[test]
 fn finally_follows_the_end_of_run_and_the_recovery() {
     let Some(dir) = scenario("phases", "") else { return };
     let finally_at = |seconds: f64| {

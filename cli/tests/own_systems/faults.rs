@@ -23,7 +23,7 @@ swarm = { on = 1, every = { min = "50ms", max = "900ms" }, for = "50ms", kinds =
         let run = dir.line(&format!("run s.toml --seed {seed} --json")).exits(0).json();
         for fired in run["report"]["fired"].as_array().into_iter().flatten() {
             let what = fired["what"].as_str().expect("a fault has a description");
-            let is_of_network = what.starts_with("partition");
+            let is_of_network = fired["name"].as_str().is_some_and(|name| name.contains("partition"));
             struck.extend(
                 ["a-1", "b-1", "test"]
                     .into_iter()

@@ -17,7 +17,10 @@ swarm = { every = "400ms", for = "100ms", kinds = ["kill", "pause", "partition",
 
 fn fragile(name: &str) -> Option<TestDir> {
     let dir = scenario(name, FRAGILE)?;
-    dir.write("db.sh", "test -e compacted && echo corrupt; sleep 5; echo up; sleep 999");
+    dir.write(
+        "db.sh",
+        "test -e compacted && echo recovering && sleep 0.1 && echo corrupt; sleep 5; echo up; sleep 999",
+    );
     Some(dir)
 }
 
@@ -36,7 +39,10 @@ fn failure_shrinks_to_the_operator_and_the_restart() {
         &["reproduced", "kill db-1", "db-1 printed: corrupt"],
     );
     has(&dir.line("replay small.json").exits(2).err, &["sh db.sh", "touch {marker}", "sleep 99"]);
-    has(&dir.line("play small.json --allow-commands").exits(1).out, &["db-1 prints `corrupt`"]);
+    has(
+        &dir.line("play small.json --allow-commands").exits(1).out,
+        &["run `compact` on db-1", "db-1 prints `recovering`"],
+    );
     for (until, has_started) in [("1s", false), ("5.05s", true)] {
         let stopped =
             dir.line(&format!("replay small.json --allow-commands --until {until} --keep {until}")).exits(0);

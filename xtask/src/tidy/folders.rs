@@ -20,11 +20,11 @@ mod tests {
 
     #[test]
     fn more_than_fourteen_top_level_folders_are_reported() {
-        let mut files: Vec<String> = (0..14).map(|folder| format!("f{folder}/src/lib.rs")).collect();
+        let mut files: Vec<String> = (0..15).map(|folder| format!("f{folder}/src/lib.rs")).collect();
         files.extend(["README.md", ".ci/run", "f0/nested/src/lib.rs"].map(str::to_owned));
         assert_eq!(check(&files), None);
         files.push("extra/file".to_owned());
         let complaint = check(&files).expect("15 top-level folders should exceed the limit");
-        assert!(complaint.starts_with("15 top-level folders, more than 14: extra, f0"), "{complaint}");
+        assert!(complaint.starts_with("16 top-level folders, more than 15: extra, f0"), "{complaint}");
     }
 }

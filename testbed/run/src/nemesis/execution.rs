@@ -128,11 +128,10 @@ impl Nemesis {
         nodes.retain(|node| system.is_up(*node) && !system.is_stopping(*node));
         let mut texts = Vec::new();
         for node in nodes {
-            observe::prompt(&self.recorder, system.now(), node, || {
-                format!("runs the operator's `{operator}`")
-            });
+            let text = format!("run `{operator}` on {node}");
+            observe::fault(&self.recorder, system.now(), &text);
             system.operate(node, operator);
-            texts.push(format!("run `{operator}` on {node}"));
+            texts.push(text);
         }
         if texts.is_empty() {
             Err("nothing: there is no such node now".to_owned())

@@ -59,7 +59,7 @@ impl Nemesis {
 
     fn ask_to_stop(&mut self, node: NodeId, downtime: Duration, system: &mut dyn FaultTarget) {
         self.stops.downtimes.insert(node, downtime);
-        observe::prompt(&self.recorder, system.now(), node, || "is asked to stop".to_owned());
+        observe::fault(&self.recorder, system.now(), &format!("stop {node} gracefully"));
         system.begin_stop(node);
     }
 

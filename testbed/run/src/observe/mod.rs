@@ -22,6 +22,11 @@ pub(crate) fn prompt(recorder: &Recorder, at: Time, node: NodeId, text: impl FnO
     recorder.with(|timeline| timeline.push(at, Some(node.into()), What::Prompt(Rc::new(text()))));
 }
 
+/// Records a fault that is none of the world's.
+pub(crate) fn fault(recorder: &Recorder, at: Time, text: &str) {
+    recorder.with(|timeline| timeline.push(at, None, What::Fault(Rc::new(text.to_owned()))));
+}
+
 /// Records a change of the whole run.
 pub(crate) fn announce(recorder: &Recorder, at: Time, text: &'static str) {
     recorder.with(|timeline| timeline.push(at, None, What::Prompt(Rc::new(text))));

@@ -155,8 +155,13 @@ impl Expander {
         let resolve = |(index, word): (usize, String)| {
             let beside = self.project.guest_path(&word);
             // As in a shell, a program's name without a slash is looked up on the `PATH`.
-            let is_file = (index > 0 || word.contains('/')) && self.project.host_path(&beside).is_file();
-            if is_file && !own_files.contains(&Path::new(DATA).join(&word)) { beside } else { word }
+            let is_path = index > 0 || word.contains('/');
+            let on_host = self.project.host_path(&beside);
+            // A server's word may name a folder of its disk, which has a namesake in the project.
+            let may_be_folder =
+                self.commands.test_on(node).is_some() && Path::new(&word).file_name().is_some();
+            let exists = is_path && (on_host.is_file() || may_be_folder && on_host.is_dir());
+            if exists && !own_files.contains(&Path::new(DATA).join(&word)) { beside } else { word }
         };
         let mut words = words.expect(CHECKED).into_iter().enumerate().map(resolve);
         self.equipped(Command::new(words.next().expect("a command has at least one word"), words), node)

@@ -26,6 +26,6 @@ pub(super) fn tell(draft: &mut Draft<'_>) {
     let is_told = |line: usize| starts.iter().any(|start| (*start..start + LINES_MAX).contains(&line));
     for (_, (at, index, who, text)) in lines.iter().enumerate().filter(|(line, _)| is_told(*line)) {
         let step = Reaction::told(*at, *index, format!("{who} prints {}.", quoted(text)));
-        draft.extra.push(Reaction { rank: Importance::Change, ..step });
+        draft.extra.push(Reaction { rank: Importance::Context, ..step });
     }
 }
