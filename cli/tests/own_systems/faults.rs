@@ -63,8 +63,7 @@ service.a = { command = "sh slow.sh", replicas = 2, ready.output = "up" }"#;
 #[test]
 fn damage_keeps_to_the_files_that_match() {
     let Some(dir) = scenario("files", "") else { return };
-    let script =
-        r#"for f in a.wal b.db c.db d.db; do head -c 9000 /dev/zero > $f; done; sync; echo up; sleep 999"#;
+    let script = r#"for f in a.db b.db c.wal d.db e.db; do head -c 9000 /dev/zero > $f; done; sync; echo up; sleep 999"#;
     dir.write("fill.sh", script);
     dir.write(
         "look.sh",
@@ -78,7 +77,11 @@ fault = [{{ {damage}, files = "*.wal", at = "1s" }}, {{ kind = "crash", at = "15
 service.a = {{ command = "sh -c 'test -e b.db && exec sh {{here}}/look.sh; sh {{here}}/fill.sh'" }}"#
         );
         let lines = printed(&dir, &keys, "a-1");
-        assert_eq!(BTreeSet::from_iter(texts(&lines)), BTreeSet::from(["b.db", "c.db", "d.db"]), "{damage}");
+        assert_eq!(
+            BTreeSet::from_iter(texts(&lines)),
+            BTreeSet::from(["a.db", "b.db", "d.db", "e.db"]),
+            "{damage}"
+        );
     }
 }
 
