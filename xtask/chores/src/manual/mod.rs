@@ -102,7 +102,7 @@ fn block(root: &Path, info: &str, body: &str, session: &mut ShellSession) -> io:
                 return Err(io::Error::other(format!("CI does not run `{command}`")));
             }
         }
-        "rust" | "toml" | "json" | "yaml" | "text" => {}
+        "rust" | "python" | "toml" | "json" | "yaml" | "text" => {}
         _ => {
             return Err(io::Error::other(format!(
                 "nothing checks a block marked `{info}`; use `console` or `text`"

@@ -24,6 +24,10 @@ fn table_line(key: &str, default: &Value, about: &str) -> String {
     format!("| `{key}` | {default} | {} |\n", about.replace('\n', " "))
 }
 
+/// Faults have a page of their own. The other tables repeat the keys of another section.
+const WITHOUT_SECTION: [&str; 5] =
+    ["fault", "row.expect", "cluster.node.NAME", "service.NAME.replica.NAME", "service.NAME.healthy"];
+
 /// The keys of scenarios, from their schema.
 fn keys() -> String {
     let schema = scenario::schema();
@@ -34,17 +38,18 @@ fn keys() -> String {
 fn section(definitions: &Value, schema: &Value, prefix: &str) -> String {
     let (mut own, mut inner) = (HEAD.to_owned(), String::new());
     for (key, field) in schema["properties"].as_object().into_iter().flatten() {
-        let reference =
-            [field, &field["items"], &field["anyOf"][0]].into_iter().find_map(|it| it["$ref"].as_str());
+        let of_names = &field["additionalProperties"];
+        let reference = [field, &field["items"], &field["anyOf"][0], of_names]
+            .into_iter()
+            .find_map(|it| it["$ref"].as_str());
         let definition = reference.map(|name| &definitions[name.trim_start_matches("#/$defs/")]);
         let about = field["description"].as_str().expect("every scenario key should have a doc comment");
         // Drop the description's closing "At most …" sentence. The manual lists the maximums in a separate table.
         let about = about.rsplit_once(" At most ").map_or(about, |(about, _)| about);
-        let path = format!("{prefix}{key}");
+        let path =
+            if of_names.is_object() { format!("{prefix}{key}.NAME") } else { format!("{prefix}{key}") };
         match definition.filter(|definition| definition["properties"].is_object()) {
-            // Give each nested table its own section, with two exceptions. Faults are documented on a separate
-            // page, and `[row.expect]` has the same keys as the top-level `[expect]`.
-            Some(definition) if !["fault", "row.expect"].contains(&path.as_str()) => {
+            Some(definition) if !WITHOUT_SECTION.contains(&path.as_str()) => {
                 let heading =
                     if field["items"].is_object() { format!("[[{path}]]") } else { format!("[{path}]") };
                 inner += &format!(
