@@ -1,4 +1,4 @@
-"""A counter in Redis. A lock that expires guards its read and its write."""
+"""A counter in Redis that hands out invoice numbers. A lock that expires guards its read and its write."""
 
 import os
 import socket
@@ -9,8 +9,8 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 IS_FIXED = os.environ.get("FIXED") == "yes"
 
 LEASE_MILLISECONDS = 300
-# It stands for the real work between the read and the write.
-WORK_SECONDS = 0.05
+# It stands for the rendering of the invoice, between the read and the write.
+WORK_SECONDS = 0.2
 
 # Redis runs a script atomically. This one runs a command only for the holder of the lock.
 AS_HOLDER = "if redis.call('GET', 'lock') == ARGV[1] then return redis.call(unpack(ARGV, 2)) end"
@@ -35,23 +35,24 @@ def read() -> int:
     return int(redis("GET", "counter") or 0)
 
 
-def add() -> bool:
-    """Adds 1, and returns whether it did."""
+def add() -> int:
+    """Returns the next number, or 0 if another server has the lock."""
     token = uuid.uuid4().hex
     if not redis("SET", "lock", token, "NX", "PX", LEASE_MILLISECONDS):
-        return False
-    write = ("SET", "counter", read() + 1)
+        return 0
+    number = read() + 1
     time.sleep(WORK_SECONDS)
+    write = ("SET", "counter", number)
     # The process may have been paused for longer than its lease. Only Redis can tell.
     answer = redis("EVAL", AS_HOLDER, 0, token, *write) if IS_FIXED else redis(*write)
     redis("EVAL", AS_HOLDER, 0, token, "DEL", "lock")
-    return answer == "OK"
+    return number if answer == "OK" else 0
 
 
 class Handler(BaseHTTPRequestHandler):
     def answer(self) -> None:
         try:
-            result = int(add()) if self.path == "/add" else read()
+            result = add() if self.path == "/add" else read()
         except OSError as error:
             self.send_error(503, explain=str(error))
             return

@@ -13,13 +13,14 @@ def report(**event: object) -> None:
 
 
 def add(host: str) -> None:
-    report(type="invoke", f="add", value=1)
+    report(type="invoke", f="add-and-get", value=1)
     try:
-        has_added = int(urlopen(f"http://{host}:8000/add", b"", timeout=1).read())
-        report(type="ok" if has_added else "fail")
-    except (OSError, HTTPException, ValueError):
-        # The server may have added, or may still add.
-        report(type="info")
+        number = int(urlopen(f"http://{host}:8000/add", b"", timeout=3).read())
+        report(type="ok" if number else "fail", value=number)
+    except (OSError, HTTPException, ValueError) as error:
+        # Unless the request never left, the server may have added, or may still add.
+        is_refused = isinstance(getattr(error, "reason", None), ConnectionRefusedError)
+        report(type="fail" if is_refused else "info")
 
 
 def read(host: str) -> None:
@@ -30,5 +31,5 @@ def read(host: str) -> None:
 operation, host = sys.argv[1:]
 while operation == "add":
     add(host)
-    time.sleep(random.uniform(0.05, 0.25))
+    time.sleep(random.uniform(0.05, 0.15))
 read(host)
