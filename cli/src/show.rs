@@ -84,6 +84,33 @@ pub(crate) fn bug_not_reached(bug: Bug) -> String {
     format!("execution never reached {bug}")
 }
 
+/// The first line adds up. The second counts attempts, and a stream repeats an attempt that failed.
+fn message_figures(report: &Report, line: &mut impl FnMut(&str, String)) {
+    let world = &report.world;
+    let mut sent = format!("{} sent", count(world.messages_sent));
+    if world.messages_duplicated > 0 {
+        let _ = write!(sent, " and {} duplicated", count(world.messages_duplicated));
+    }
+    let missing = (world.messages_sent + world.messages_duplicated).saturating_sub(world.messages_delivered);
+    line(
+        "messages",
+        format!("{sent}: {} delivered, {} not", count(world.messages_delivered), count(missing)),
+    );
+    let setbacks = [
+        (world.messages_lost, "lost"),
+        (world.messages_corrupted, "corrupted"),
+        (world.messages_overflowed, "dropped by a full queue"),
+        (world.messages_partitioned, "cut by a partition"),
+        (world.messages_to_down, "to nodes that were down"),
+        (world.segments_resent, "sent again"),
+    ];
+    let seen = setbacks.iter().filter(|(times, _)| *times > 0);
+    let seen = Vec::from_iter(seen.map(|(times, setback)| format!("{} {setback}", count(*times))));
+    if !seen.is_empty() {
+        line("packets", seen.join(", "));
+    }
+}
+
 /// The lines about a run of Maelstrom's protocol.
 fn maelstrom_figures(
     spec: &RunSpec,
@@ -186,17 +213,7 @@ pub(crate) fn report(
             ),
         );
     }
-    line(
-        "messages",
-        format!(
-            "{} sent, {} delivered, {} lost, {} cut by a partition, {} to nodes that were down",
-            count(report.world.messages_sent),
-            count(report.world.messages_delivered),
-            count(report.world.messages_lost),
-            count(report.world.messages_partitioned),
-            count(report.world.messages_to_down)
-        ),
-    );
+    message_figures(report, &mut line);
     match spec.maelstrom.as_ref().zip(guests.as_ref()) {
         Some((settings, guests)) => maelstrom_figures(spec, settings, guests, &mut line),
         None => {

@@ -3,7 +3,6 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
-use indicatif::{ProgressBar, ProgressDrawTarget};
 use serde_json::json;
 use testbed::RunContext;
 use testbed::explain::{Chance, Explanation, Jump, Resolution, explain_spec};
@@ -18,6 +17,7 @@ use crate::args::JOBS_MAX;
 use crate::exit::Exit;
 use crate::guests::CommandPermission;
 use crate::problem::Problem;
+use crate::progress_line::ProgressLine;
 use crate::term::{Style, Terminal};
 use crate::text::{as_called, counted, one_line};
 use crate::thread_pool::ThreadPool;
@@ -64,12 +64,16 @@ pub(crate) fn run(args: &ExplainArgs, term: &Terminal) -> Result<Exit, Problem> 
         );
         return Ok(Exit::Diverged);
     }
-    let target = if term.watched { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
-    let bar = ProgressBar::with_draw_target(Some(args.moments.into()), target);
+    let mut line = ProgressLine::new(term);
+    line.begin("trying other futures");
+    let mut measured = 0;
+    let progress = || {
+        measured += 1;
+        line.show(format!("{measured} of {} moments", args.moments));
+    };
     let resolution = Resolution { moments: args.moments, futures: args.futures };
-    let explanation =
-        explain_spec(&scenario, &replay.spec, resolution, &ThreadPool::of(args.jobs), || bar.inc(1));
-    bar.finish_and_clear();
+    let explanation = explain_spec(&scenario, &replay.spec, resolution, &ThreadPool::of(args.jobs), progress);
+    drop(line);
     let explanation = explanation.map_err(|passes| {
         Problem::refused(
             format!("{}: {passes}", args.replay.display()),
