@@ -91,6 +91,12 @@ impl<M> SimEnv<M> {
         self.inner.kernel.state.try_borrow().is_err()
     }
 
+    /// Wakes a task at the next [jump](crate::fault::ClockJump) of the endpoint's clock. It replaces an earlier task.
+    pub fn wake_at_clock_jump(&self, waker: &std::task::Waker) {
+        let state = &mut *self.inner.kernel.state.borrow_mut();
+        state.endpoints[self.owner.endpoint as usize].jump_waker = Some(waker.clone());
+    }
+
     /// The endpoint's monotonic clock. It drifts, but ignores jumps and never goes back.
     pub fn steady(&self) -> Time {
         let state = self.inner.kernel.state.borrow();
@@ -150,5 +156,24 @@ impl<M: Clone + Hash + WireSize + 'static> Env<M> for SimEnv<M> {
                 sleep.await;
             }
         }
+    }
+}
+
+impl<M> SimEnv<M> {
+    /// The numbers of a stream's segments that this side has sent and the peer has not acknowledged.
+    pub fn unacknowledged(&self, peer: Address, stream: StreamId) -> std::ops::Range<u64> {
+        let state = &mut *self.inner.kernel.state.borrow_mut();
+        let direction = StreamDirection { from: self.owner.endpoint, to: state.index(peer), stream };
+        let is_open = state.network.blocks.is_open(direction.from as usize, direction.to as usize)
+            && state.network.blocks.is_open(direction.to as usize, direction.from as usize);
+        let side = state.connections.sender(direction, is_open);
+        side.acknowledged..side.sent
+    }
+
+    /// How many acknowledgements this side of a stream has got. One that reports a gap counts too.
+    pub fn acknowledgements(&self, peer: Address, stream: StreamId) -> u64 {
+        let state = &mut *self.inner.kernel.state.borrow_mut();
+        let direction = StreamDirection { from: self.owner.endpoint, to: state.index(peer), stream };
+        state.connections.sender(direction, false).answers
     }
 }

@@ -6,8 +6,8 @@
 
 mod cached;
 mod file;
+mod inodes;
 
-use std::cell::Cell;
 use std::fmt::Write as _;
 use std::future::{pending, poll_fn};
 use std::pin::pin;
@@ -21,7 +21,7 @@ use crate::digest::{DigestEventKind, bytes_hash};
 use crate::disk::device::{Access, CompletionTime};
 use crate::disk::inode::PAGE;
 use crate::disk::requests::DiskRequestFuture;
-use crate::disk::tree::{DirEntry, parent};
+use crate::disk::tree::parent;
 use crate::disk::{DiskOperation, FlushFate};
 use crate::kernel::{Incarnation, Kernel, KernelState};
 use crate::slab::SlabTicket;
@@ -256,7 +256,7 @@ impl SimFs {
             if tree.exists(to) || !tree.is_directory(parent(to)) || to.starts_with(&format!("{from}/")) {
                 return Err(not_found(to));
             }
-            tree.rename_directory(from, to);
+            tree.move_subtrees(&[(from, to)]);
             self.record(state, MetadataChange::Rename, 0, 0, to);
             Ok(())
         })
@@ -300,16 +300,12 @@ impl Fs for SimFs {
             if !disk.tree.is_directory(parent(path)) {
                 return Err(not_found(parent(path)));
             }
-            let inode = disk.create(path);
+            let inode = disk.create(path, &[]);
             let id = inode.borrow().id;
             self.record(state, MetadataChange::Create, id, 0, path);
             Ok(inode)
         });
-        let inode = found?;
-        let failures = Rc::new(Cell::new(inode.borrow().reported_failures()));
-        let id = inode.borrow().id;
-        let token = self.with(|state, node| state.disks[node].open_token(id));
-        let file = SimFile { fs: self.clone(), inode, path: path.into(), failures, _token: token };
+        let file = self.handle(found?, path);
         if mode == OpenMode::Truncate && file.inode.borrow().size() > 0 {
             file.set_len(0).await?;
         }
@@ -330,7 +326,7 @@ impl Fs for SimFs {
                 let tree = &mut state.disks[node].tree;
                 let exists = tree.exists(directory);
                 if !exists {
-                    tree.create(directory, DirEntry::Directory);
+                    tree.create_folder(directory);
                     self.record(state, MetadataChange::Create, 0, 0, directory);
                     return false;
                 }

@@ -4,6 +4,7 @@ use std::rc::Rc;
 
 use contract::NodeId;
 
+use crate::disk::attributes::Attributes;
 use crate::disk::tree::SharedInode;
 use crate::world::World;
 
@@ -25,6 +26,11 @@ impl FileView {
     /// See [`SimFile::id`](crate::SimFile::id).
     pub fn id(&self) -> u64 {
         self.0.borrow().id
+    }
+
+    /// See [`SimFile::attributes`](crate::SimFile::attributes).
+    pub fn attributes(&self) -> Option<Attributes> {
+        self.0.borrow().attributes.as_deref().cloned()
     }
 
     /// Its size in bytes.

@@ -44,6 +44,8 @@ pub(crate) struct Endpoint {
     /// Whether its machine has power; its software may be down all the same.
     pub(crate) powered: bool,
     pub(crate) clock: Clock,
+    /// The task that waits for the next jump of its clock.
+    pub(crate) jump_waker: Option<Waker>,
     /// How long its clock has stood still in pauses.
     pub(crate) frozen: Duration,
     /// Since when it is paused, and whether its clock stands still.
@@ -78,6 +80,7 @@ impl Endpoint {
             incarnation: 1,
             powered: true,
             clock,
+            jump_waker: None,
             frozen: Duration::ZERO,
             paused: None,
             timer_key: keys.key(Purpose::TIMER, code),

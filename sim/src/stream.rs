@@ -202,8 +202,9 @@ impl<M> WorldInner<M> {
                     return None;
                 }
                 let known = (epoch, segment.number);
+                let can_answer = state.network.blocks.is_open(pair.1, pair.0);
                 let action = match state.is_up(to) {
-                    true => state.connections.receive(direction, known, ticket),
+                    true => state.connections.receive(direction, known, ticket, can_answer),
                     false => SegmentAction::Stale,
                 };
                 match action {

@@ -5,7 +5,7 @@ mod latency;
 mod machine;
 mod net;
 
-use std::num::NonZeroU64;
+use std::num::{NonZeroU16, NonZeroU64};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -129,6 +129,12 @@ pub struct WorldSettings {
     /// written. Truncating a file frees space, and so does removing it once it is closed.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sparse_files: bool,
+    /// The cores that commands see. Without it, they see one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guest_cores: Option<NonZeroU16>,
+    /// The bytes of memory that the commands of a machine see, and may use. Without it, they have 4 GiB.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub guest_memory: Option<NonZeroU64>,
 }
 
 impl WorldSettings {

@@ -21,8 +21,8 @@ impl Disk {
         }
     }
 
-    pub(crate) fn create(&mut self, path: &str) -> SharedInode {
-        let file = self.new_file();
+    pub(crate) fn create(&mut self, path: &str, content: &[u8]) -> SharedInode {
+        let file = self.new_file(content);
         self.tree.create(path, DirEntry::File(Rc::clone(&file)));
         if let Some(ext4) = &self.ext4 {
             ext4.created(&self.tree, &file);
@@ -49,6 +49,13 @@ impl Disk {
         }
     }
 
+    pub(crate) fn exchange(&mut self, one: &str, other: &str) {
+        self.tree.move_subtrees(&[(one, other), (other, one)]);
+        for file in [one, other].into_iter().filter_map(|path| self.tree.file(path)) {
+            self.relinked(&file);
+        }
+    }
+
     /// Removes the name of a file or a folder.
     pub(crate) fn remove(&mut self, path: &str) {
         let file = self.tree.file(path);
@@ -65,13 +72,15 @@ impl Disk {
     }
 
     /// Frees the cached pages and the space of a file, unless it still has a name.
-    fn unlinked(&mut self, file: &SharedInode) {
+    pub(crate) fn unlinked(&mut self, file: &SharedInode) {
         self.relinked(file);
-        let id = file.borrow().id;
-        if let Some(cache) = self.cache.as_mut().filter(|_| self.tree.path_of(id).is_none()) {
-            cache.forget(id);
+        if file.borrow().links > 0 {
+            return;
         }
-        if self.has_sparse_files && self.tree.path_of(id).is_none() {
+        if let Some(cache) = &mut self.cache {
+            cache.forget(file.borrow().id);
+        }
+        if self.has_sparse_files {
             self.release_when_closed(file);
         }
     }
@@ -114,10 +123,13 @@ impl Disk {
         scope: SyncScope,
     ) -> (Coverage, u64) {
         let mut file = file.borrow_mut();
-        let commits = match self.ext4 {
+        let mut commits = match self.ext4 {
             Some(_) => file.log().begin_sync(pages.clone(), scope, self.tree.position()),
             None => 0,
         };
+        if scope == SyncScope::All {
+            commits = commits.max(file.attributes_position);
+        }
         file.size_changed = false;
         (file.cover(pages), commits)
     }

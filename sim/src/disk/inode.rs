@@ -12,6 +12,7 @@ use std::collections::VecDeque;
 use std::ops::Range;
 use std::sync::Arc;
 
+use super::attributes::Attributes;
 use super::ext4::file::MetadataLog;
 use super::sector_faults::SectorFaults;
 
@@ -73,7 +74,7 @@ pub(super) struct SizeChange {
     pub(super) before: u64,
 }
 
-/// A file. It lives as long as a name, an undoable directory change or an open handle refers to it.
+/// A file, or the identity of a folder. It lives as long as a name, an undoable directory change or an open handle refers to it.
 #[derive(Clone, Debug)]
 pub(crate) struct Inode {
     /// Its number on its node.
@@ -93,6 +94,11 @@ pub(crate) struct Inode {
     pub(super) reserved: Vec<bool>,
     /// On ext4, this decides the size after a power loss, in place of `sizes`.
     pub(super) log: Option<Box<MetadataLog>>,
+    /// `st_nlink`. A folder counts its name, its `.` and the `..` of each subfolder.
+    pub(crate) links: u32,
+    pub(crate) attributes: Option<Box<Attributes>>,
+    /// The position in the journal after the latest change of its attributes.
+    pub(super) attributes_position: u64,
 }
 
 /// The bits of the sectors that a part of a page touches.
@@ -125,6 +131,9 @@ impl Inode {
             sector_faults: None,
             reserved: Vec::new(),
             log: None,
+            links: 0,
+            attributes: None,
+            attributes_position: 0,
         }
     }
 

@@ -3,6 +3,7 @@
 //! This state outlives a crash of the node. See [`inode`] and [`tree`] for the effects of a power loss.
 
 mod arm;
+pub(crate) mod attributes;
 mod changes;
 pub(crate) mod device;
 mod ext4;
@@ -129,9 +130,15 @@ impl Disk {
         self.faults.key = keys.key(Purpose::TROUBLE, node);
     }
 
-    fn new_file(&mut self) -> SharedInode {
+    /// A file without a name, whose content is durable.
+    pub(crate) fn new_file(&mut self, content: &[u8]) -> SharedInode {
         self.files += 1;
         let mut file = Inode::new(self.files);
+        if !content.is_empty() {
+            file.write(0, content);
+            let generation = file.flush_begins();
+            file.flush_ends(generation);
+        }
         if let Some(capacity) = self.device.capacity() {
             file.position = self.place(self.files, 0, capacity);
         }

@@ -34,6 +34,28 @@ impl Disk {
         self.release_closed_files();
     }
 
+    /// A file without a name may have gained one.
+    pub(crate) fn keep_space_of(&mut self, file: &SharedInode) {
+        for (_, token) in self.open_files.removed.extract_if(.., |(removed, _)| Rc::ptr_eq(removed, file)) {
+            self.open_files.named.insert(file.borrow().id, token);
+        }
+    }
+
+    /// Turns the whole pages of a range into holes. They must hold zeros.
+    pub(crate) fn free_pages(&mut self, file: &mut Inode, bytes: &Range<u64>) {
+        let end = (bytes.end as usize / PAGE).min(file.pages.len().max(file.reserved.len()));
+        for page in (bytes.start as usize).div_ceil(PAGE)..end {
+            let freed = file.space_of(page, file.size);
+            self.faults.change_space(|left| left.saturating_add(freed));
+            if let Some(page) = file.pages.get_mut(page) {
+                page.content = None;
+            }
+            if let Some(is_reserved) = file.reserved.get_mut(page) {
+                *is_reserved = false;
+            }
+        }
+    }
+
     pub(super) fn release_closed_files(&mut self) {
         for (file, _) in self.open_files.removed.extract_if(.., |(_, token)| Rc::strong_count(token) == 1) {
             self.faults.change_space(|left| left.saturating_add(file.borrow().allocated_bytes()));
@@ -121,6 +143,12 @@ fn bytes_within(page: usize, size: u64) -> u64 {
 impl Inode {
     pub(super) fn has_content(&self, page: usize) -> bool {
         self.pages.get(page).is_some_and(|page| page.content.is_some())
+    }
+
+    /// The first offset from this one on whose page has content, or lacks it.
+    pub(crate) fn seek(&self, offset: u64, has_content: bool) -> Option<u64> {
+        let page = pages_of(&(offset..self.size)).find(|page| self.has_content(*page) == has_content)?;
+        Some(offset.max((page * PAGE) as u64))
     }
 
     pub(super) fn is_reserved(&self, page: usize) -> bool {

@@ -9,18 +9,34 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::rc::Rc;
 
+use super::attributes::Attributes;
 use super::inode::Inode;
+
+/// The number of the root. Folders count from there, so that the numbers of files do not depend on them.
+const ROOT_ID: u64 = 1 << 31;
 
 /// A file that names, handles and undoable changes share.
 pub(crate) type SharedInode = Rc<RefCell<Inode>>;
 
 #[derive(Clone, Debug)]
 pub(crate) enum DirEntry {
-    Directory,
+    Directory(SharedInode),
     File(SharedInode),
 }
 
-/// One atomic change of names.
+impl DirEntry {
+    fn inode(&self) -> &SharedInode {
+        let (Self::Directory(inode) | Self::File(inode)) = self;
+        inode
+    }
+
+    fn inode_mut(&mut self) -> &mut SharedInode {
+        let (Self::Directory(inode) | Self::File(inode)) = self;
+        inode
+    }
+}
+
+/// One atomic change of names, or of attributes.
 #[derive(Clone, Debug, Default)]
 struct DirectoryChange {
     /// The directories whose entries changed.
@@ -31,15 +47,34 @@ struct DirectoryChange {
     after: Vec<(Rc<str>, Option<DirEntry>)>,
     /// A file and generation that the file system flushes before this change.
     flushes_first: Option<(SharedInode, u64)>,
+    /// An inode, and its previous attributes.
+    old_attributes: Option<(SharedInode, Option<Box<Attributes>>)>,
 }
 
 /// One node's names. The root is the empty path.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct DirectoryTree {
+    root: SharedInode,
+    /// How many folders were made.
+    folders: u64,
     nodes: BTreeMap<Rc<str>, DirEntry>,
     unsynced: VecDeque<DirectoryChange>,
     /// How many changes are durable.
     synced: u64,
+}
+
+impl Default for DirectoryTree {
+    fn default() -> Self {
+        let mut root = Inode::new(ROOT_ID);
+        root.links = 2;
+        Self {
+            root: Rc::new(RefCell::new(root)),
+            folders: 0,
+            nodes: BTreeMap::new(),
+            unsynced: VecDeque::new(),
+            synced: 0,
+        }
+    }
 }
 
 /// The directory that a path is in.
@@ -49,7 +84,7 @@ pub(crate) fn parent(path: &str) -> &str {
 
 impl DirectoryTree {
     pub(crate) fn is_directory(&self, path: &str) -> bool {
-        path.is_empty() || matches!(self.nodes.get(path), Some(DirEntry::Directory))
+        path.is_empty() || matches!(self.nodes.get(path), Some(DirEntry::Directory(_)))
     }
 
     pub(crate) fn exists(&self, path: &str) -> bool {
@@ -63,11 +98,16 @@ impl DirectoryTree {
         }
     }
 
+    /// The inode of a file or a folder.
+    pub(crate) fn inode(&self, path: &str) -> Option<SharedInode> {
+        if path.is_empty() { Some(&self.root) } else { self.nodes.get(path).map(DirEntry::inode) }.cloned()
+    }
+
     /// The names right below a directory, sorted.
     pub(crate) fn list(&self, directory: &str) -> Vec<String> {
-        let below = self.below(directory).into_iter();
+        let below = self.below(directory);
         let skip = if directory.is_empty() { 0 } else { directory.len() + 1 };
-        below.map(|path| path[skip..].to_owned()).filter(|name| !name.contains('/')).collect()
+        below.iter().map(|path| &path[skip..]).filter(|name| !name.contains('/')).map(str::to_owned).collect()
     }
 
     /// All paths below a directory, sorted.
@@ -78,20 +118,64 @@ impl DirectoryTree {
         paths.take_while(|path| path.starts_with(&prefix)).cloned().collect()
     }
 
-    /// Binds or removes names in one atomic change.
-    fn change(&mut self, names: Vec<(Rc<str>, Option<DirEntry>)>, flushes_first: Option<(SharedInode, u64)>) {
-        let after = names.clone();
-        let directory = |at: usize| Rc::from(parent(&names[at].0));
-        let directories = [directory(0), directory(names.len() - 1)];
-        let set = |(path, node): (Rc<str>, Option<DirEntry>)| {
-            let before = match node {
-                Some(node) => self.nodes.insert(Rc::clone(&path), node),
-                None => self.nodes.remove(&path),
-            };
-            (path, before)
+    /// Binds or removes one name, and keeps the counts of links. Returns the name's previous target.
+    fn bind(&mut self, path: &Rc<str>, node: Option<DirEntry>) -> Option<DirEntry> {
+        if let Some(node) = &node {
+            self.count_links(path, node, 1);
+        }
+        let before = match node {
+            Some(node) => self.nodes.insert(Rc::clone(path), node),
+            None => self.nodes.remove(path),
         };
-        let before = names.into_iter().map(set).collect();
-        self.unsynced.push_back(DirectoryChange { directories, before, after, flushes_first });
+        if let Some(before) = &before {
+            self.count_links(path, before, -1);
+        }
+        before
+    }
+
+    fn count_links(&self, path: &str, node: &DirEntry, sign: i32) {
+        let add = |inode: &SharedInode, count| {
+            let links = &mut inode.borrow_mut().links;
+            *links = links.saturating_add_signed(count);
+        };
+        match node {
+            DirEntry::File(file) => add(file, sign),
+            DirEntry::Directory(folder) => {
+                add(folder, 2 * sign);
+                if let Some(parent) = self.inode(parent(path)) {
+                    add(&parent, sign);
+                }
+            }
+        }
+    }
+
+    /// Binds or removes names in one atomic change.
+    fn change(&mut self, after: Vec<(Rc<str>, Option<DirEntry>)>, flushes_first: Option<(SharedInode, u64)>) {
+        let directory = |at: usize| Rc::from(parent(&after[at].0));
+        let directories = [directory(0), directory(after.len() - 1)];
+        let before =
+            after.iter().map(|(path, node)| (Rc::clone(path), self.bind(path, node.clone()))).collect();
+        self.unsynced.push_back(DirectoryChange {
+            directories,
+            before,
+            after,
+            flushes_first,
+            old_attributes: None,
+        });
+    }
+
+    pub(crate) fn create_folder(&mut self, path: &str) -> SharedInode {
+        self.folders += 1;
+        let folder = Rc::new(RefCell::new(Inode::new(ROOT_ID + self.folders)));
+        self.create(path, DirEntry::Directory(Rc::clone(&folder)));
+        folder
+    }
+
+    pub(crate) fn set_attributes(&mut self, inode: &SharedInode, attributes: Attributes) {
+        let before = inode.borrow_mut().attributes.replace(Box::new(attributes));
+        let old_attributes = Some((Rc::clone(inode), before));
+        self.unsynced.push_back(DirectoryChange { old_attributes, ..DirectoryChange::default() });
+        inode.borrow_mut().attributes_position = self.position();
     }
 
     pub(crate) fn create(&mut self, path: &str, node: DirEntry) {
@@ -106,9 +190,9 @@ impl DirectoryTree {
     pub(crate) fn lose(&mut self, path: &str) {
         assert!(self.unsynced.is_empty(), "a file can be lost only after a power loss");
         for below in self.below(path) {
-            self.nodes.remove(&below);
+            self.bind(&below, None);
         }
-        self.nodes.remove(path);
+        self.bind(&path.into(), None);
     }
 
     /// With `flushes_first`, a rename over a file is durable only after the new content.
@@ -124,19 +208,25 @@ impl DirectoryTree {
         self.nodes.iter().find(|(_, entry)| is_it(entry)).map(|(path, _)| Rc::clone(path))
     }
 
-    /// Moves a directory with all that it holds, in one change.
-    pub(crate) fn rename_directory(&mut self, from: &str, to: &str) {
-        let moved = |path: &str| Rc::<str>::from(format!("{to}{}", &path[from.len()..]));
-        let old: Vec<Rc<str>> = [Rc::from(from)].into_iter().chain(self.below(from)).collect();
-        let new = old.iter().map(|path| (moved(path), self.nodes.get(path).cloned()));
-        let names = old.iter().rev().map(|path| (Rc::clone(path), None)).chain(new).collect();
+    /// Moves each name to another in one change, a directory with all that it holds.
+    pub(crate) fn move_subtrees(&mut self, moves: &[(&str, &str)]) {
+        let mut new_paths = BTreeMap::<Rc<str>, Rc<str>>::new();
+        for &(from, to) in moves {
+            for path in self.below(from).into_iter().chain([from.into()]) {
+                let moved = format!("{to}{}", &path[from.len()..]);
+                new_paths.insert(path, moved.into());
+            }
+        }
+        let added = new_paths.iter().map(|(old, new)| (Rc::clone(new), self.nodes.get(old).cloned()));
+        let names = new_paths.keys().rev().map(|old| (Rc::clone(old), None)).chain(added).collect();
         // A sync of a directory under its new name must cover the changes that were made under the old one.
         for directory in self.unsynced.iter_mut().flat_map(|change| &mut change.directories) {
-            if old.contains(directory) {
-                *directory = moved(directory);
+            if let Some(moved) = new_paths.get(directory) {
+                *directory = Rc::clone(moved);
             }
         }
         self.change(names, None);
+        let (from, to) = moves[0];
         let change = self.unsynced.back_mut().expect("a change was just added");
         change.directories = [parent(from).into(), parent(to).into()];
     }
@@ -145,7 +235,8 @@ impl DirectoryTree {
     pub(crate) fn sync_begins(&self, directory: &str) -> u64 {
         let last =
             self.unsynced.iter().rposition(|change| change.directories.iter().any(|d| **d == *directory));
-        self.synced + last.map_or(0, |at| at as u64 + 1)
+        let of_attributes = self.inode(directory).map_or(0, |folder| folder.borrow().attributes_position);
+        of_attributes.max(self.synced + last.map_or(0, |at| at as u64 + 1))
     }
 
     /// A sync completed.
@@ -205,10 +296,12 @@ impl DirectoryTree {
                 .pop_back()
                 .expect("the list of unsynced changes cannot be empty while its length exceeds `survive`");
             for (path, before) in change.before.into_iter().rev() {
-                match before {
-                    Some(node) => self.nodes.insert(path, node),
-                    None => self.nodes.remove(&path),
-                };
+                self.bind(&path, before);
+            }
+            if let Some((inode, before)) = change.old_attributes {
+                let mut inode = inode.borrow_mut();
+                inode.attributes = before;
+                inode.attributes_position = 0;
             }
         }
         self.sync_ends(self.synced + survive);
@@ -230,43 +323,32 @@ impl DirectoryTree {
                 undone += 1;
                 continue;
             }
-            match node {
-                Some(node) => self.nodes.insert(path, node),
-                None => self.nodes.remove(&path),
-            };
+            self.bind(&path, node);
         }
         // A directory's removal may survive while the removal of its entries is lost. Drop those orphaned entries.
         let lost: Vec<_> =
             self.nodes.keys().filter(|path| !self.is_directory(parent(path))).cloned().collect();
-        lost.iter().for_each(|path| drop(self.nodes.remove(path)));
+        lost.iter().for_each(|path| drop(self.bind(path, None)));
         undone
     }
 
     /// Copies the tree with its files replaced. Calls `other` once per reachable file.
     pub(crate) fn with_files(&self, mut other: impl FnMut(&SharedInode) -> SharedInode) -> Self {
         let mut others: BTreeMap<u64, SharedInode> = BTreeMap::new();
-        let mut file = |old: &SharedInode| {
-            let id = old.borrow().id;
-            Rc::clone(others.entry(id).or_insert_with(|| other(old)))
-        };
-        let mut node = |node: &mut DirEntry| {
-            if let DirEntry::File(inode) = node {
-                *inode = file(inode);
-            }
+        let replace = |inode: &mut SharedInode| {
+            let id = inode.borrow().id;
+            let copy = || if id >= ROOT_ID { Rc::new(RefCell::clone(inode)) } else { other(inode) };
+            *inode = Rc::clone(others.entry(id).or_insert_with(copy));
         };
         let mut tree = self.clone();
-        tree.nodes.values_mut().for_each(&mut node);
-        for change in &mut tree.unsynced {
-            change
-                .before
-                .iter_mut()
-                .chain(&mut change.after)
-                .filter_map(|(_, n)| n.as_mut())
-                .for_each(&mut node);
-        }
-        for (inode, _) in tree.unsynced.iter_mut().filter_map(|change| change.flushes_first.as_mut()) {
-            *inode = file(inode);
-        }
+        let named = tree.nodes.values_mut().map(DirEntry::inode_mut).chain([&mut tree.root]);
+        let changed = tree.unsynced.iter_mut().flat_map(|change| {
+            let names = change.before.iter_mut().chain(&mut change.after);
+            let bound = names.filter_map(|(_, node)| node.as_mut().map(DirEntry::inode_mut));
+            let flushed = change.flushes_first.as_mut().map(|(inode, _)| inode);
+            bound.chain(flushed).chain(change.old_attributes.as_mut().map(|(inode, _)| inode))
+        });
+        named.chain(changed).for_each(replace);
         tree
     }
 
@@ -280,7 +362,7 @@ impl DirectoryTree {
         let mut seen = BTreeSet::new();
         self.nodes.iter().filter_map(move |(path, node)| match node {
             DirEntry::File(inode) => seen.insert(inode.borrow().id).then_some((path, inode)),
-            DirEntry::Directory => None,
+            DirEntry::Directory(_) => None,
         })
     }
 

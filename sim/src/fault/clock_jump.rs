@@ -28,7 +28,11 @@ impl ClockJump {
     pub(super) fn apply<M>(&self, world: &World<M>) -> Injected {
         let state = &mut *world.kernel().state.borrow_mut();
         let (node, now) = (state.index(self.node.into()), state.now);
-        state.endpoints[node as usize].clock.jump(now, self.by_ns);
+        let endpoint = &mut state.endpoints[node as usize];
+        endpoint.clock.jump(now, self.by_ns);
+        if let Some(waker) = endpoint.jump_waker.take() {
+            waker.wake();
+        }
         Injected::Nothing
     }
 }

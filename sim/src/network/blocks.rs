@@ -80,6 +80,12 @@ impl LinkBlockages {
         !self.counts.is_empty() && self.counts(from, to).lost_on_arrival > 0
     }
 
+    /// Whether the link loses no message to a blockage.
+    #[inline]
+    pub(crate) fn is_open(&self, from: usize, to: usize) -> bool {
+        !self.loses_sent(from, to) && !self.loses_arriving(from, to)
+    }
+
     /// Holds an arriving message if its link is clogged. Returns whether it did.
     pub(crate) fn park(&mut self, parked: ParkedMessage) -> bool {
         let LinkBlockageCounts { lost_on_arrival, held, .. } =

@@ -7,8 +7,8 @@
 //! Segments are numbered, and early ones wait for the gap to fill. After three early segments, the sender resends the
 //! missing one at once if it was lost (fast retransmit).
 //!
-//! *Not modelled:* windows, congestion control, acknowledgements (except those that report a gap), keep-alive. So a
-//! side that only listens never notices that its peer lost power.
+//! *Not modelled:* windows, congestion control, keep-alive. So a side that only listens never notices that its peer
+//! lost power. Acknowledgements are no packets: they take no time, and only a blocked link loses them.
 
 use std::collections::BTreeMap;
 
@@ -27,8 +27,12 @@ pub(crate) struct ConnectionSide {
     reported: u32,
     /// The newest epoch that ended because a segment did not get across.
     timed_out: u32,
-    sent: u64,
+    pub(crate) sent: u64,
     received: u64,
+    /// How many of the sent segments the peer has acknowledged.
+    pub(crate) acknowledged: u64,
+    /// How many acknowledgements have arrived, with the duplicate ones.
+    pub(crate) answers: u64,
     early: BTreeMap<u64, SlabTicket>,
     /// Lost segments that await retransmission.
     lost: BTreeMap<u64, SlabTicket>,
@@ -119,8 +123,9 @@ impl Connections {
         direction: StreamDirection,
         (epoch, number): (u32, u64),
         ticket: SlabTicket,
+        can_answer: bool,
     ) -> SegmentAction {
-        let own = self.sides(direction.back()).1;
+        let (_, own, sender) = self.sides(direction.back());
         if own.epoch != epoch {
             if epoch <= own.seen {
                 return SegmentAction::Stale;
@@ -131,12 +136,26 @@ impl Connections {
             own.open(epoch);
         }
         assert!(number > own.received, "segment {number} of epoch {epoch} arrived twice");
+        let is_answered = can_answer && sender.epoch == epoch;
+        sender.answers += u64::from(is_answered);
         if number > own.received + 1 {
             own.early.insert(number, ticket);
             return SegmentAction::Early;
         }
         own.received = number;
+        if is_answered {
+            sender.acknowledged = number;
+        }
         SegmentAction::Next(own.early.get(&(number + 1)).copied())
+    }
+
+    /// The sending side. If the link `is_open` both ways, it has made up for the acknowledgements that were lost.
+    pub(crate) fn sender(&mut self, direction: StreamDirection, is_open: bool) -> &ConnectionSide {
+        let (_, own, peer) = self.sides(direction);
+        if is_open && own.epoch > 0 && own.epoch == peer.epoch {
+            own.acknowledged = peer.received;
+        }
+        own
     }
 
     /// A side's segment was lost.
@@ -234,6 +253,7 @@ impl ConnectionSide {
             self.seen
         );
         (self.epoch, self.seen, self.sent, self.received) = (epoch, epoch, 0, 0);
+        self.acknowledged = 0;
     }
 
     /// Whether a connection ended and the software does not know yet.

@@ -1,0 +1,66 @@
+//! The parts of an inode beside its content (inode(7)). The disk only keeps them: a kernel gives them their meaning.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::Path;
+use std::rc::Rc;
+
+/// The folder of a command's disk that holds its changes outside `/data`. The rest of the disk is `/data`.
+pub const ROOT_LAYER: &str = ".root";
+
+/// The type of an inode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum FileKind {
+    /// A file with content.
+    Regular,
+    /// A folder.
+    Folder,
+    /// A symbolic link, with its target.
+    Link(Rc<Path>),
+    /// A named pipe.
+    Fifo,
+    /// The name of a Unix socket.
+    Socket,
+}
+
+/// The attributes of an inode. Times are nanoseconds since 1970.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Attributes {
+    /// Its type.
+    pub kind: FileKind,
+    /// The twelve bits of `chmod`.
+    pub mode: u32,
+    /// Its owner.
+    pub user: u32,
+    /// Its group.
+    pub group: u32,
+    /// `atime`.
+    pub accessed: i64,
+    /// `mtime`.
+    pub modified: i64,
+    /// `ctime`.
+    pub changed: i64,
+    /// The folder of a read-only base whose entries show through this one.
+    pub underlay: Option<Rc<Path>>,
+    /// The entries of that folder that were removed.
+    pub hidden: Rc<BTreeSet<OsString>>,
+}
+
+impl Attributes {
+    /// The attributes of a new inode of user and group 0.
+    pub fn new(kind: FileKind, mode: u32, now: i64) -> Self {
+        Self {
+            kind,
+            mode,
+            user: 0,
+            group: 0,
+            accessed: now,
+            modified: now,
+            changed: now,
+            underlay: None,
+            hidden: Rc::default(),
+        }
+    }
+}
