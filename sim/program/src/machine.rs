@@ -299,6 +299,11 @@ impl Node {
         self.0.env.now()
     }
 
+    /// See [`SimEnv::wake_at_clock_jump`].
+    pub fn wake_at_clock_jump(&self, waker: &std::task::Waker) {
+        self.0.env.wake_at_clock_jump(waker);
+    }
+
     /// The node's disk, without the layer of [`fs`](crate::fs). A client has none.
     pub fn disk(&self) -> Option<SimFs> {
         self.0.fs.clone()

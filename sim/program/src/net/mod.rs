@@ -14,7 +14,7 @@ pub(crate) mod unix;
 #[cfg(feature = "hyper")]
 pub use connector::Connector;
 pub use mailbox::Mailbox;
-pub use nonblocking::SocketStatus;
+pub use nonblocking::{Progress, SocketStatus};
 pub use tcp::{TcpListener, TcpStream};
 pub use tcp_socket::TcpSocket;
 pub use udp::UdpSocket;

@@ -4,6 +4,7 @@
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
+use std::ops::Range;
 use std::rc::Rc;
 use std::task::{Context, Poll, Waker};
 
@@ -29,6 +30,16 @@ pub struct SocketStatus {
     pub events: u64,
 }
 
+/// What the peer of a connection has acknowledged.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Progress {
+    /// The numbers of the segments that await their acknowledgement.
+    pub unacknowledged: Range<u64>,
+    /// Grows with each acknowledgement, even with one that only reports a gap.
+    pub acknowledgements: u64,
+}
+
 fn at_once<T>(poll: impl FnOnce(&Context<'_>) -> Poll<io::Result<T>>) -> io::Result<T> {
     match poll(&Context::from_waker(Waker::noop())) {
         Poll::Ready(result) => result,
@@ -52,6 +63,12 @@ impl TcpListener {
         Self::with_capacity(addr, None)
     }
 
+    /// Like [`TcpListener::reserve`], but the caller decides which addresses exist and which may be shared. `::` receives
+    /// both versions of IP.
+    pub fn reserve_unchecked(addr: SocketAddr) -> Self {
+        Self::at(Node::current(), addr, None)
+    }
+
     /// Sets the backlog. As on Linux, one more connection than that may wait (`sk_acceptq_is_full`).
     pub fn listen(&self, backlog: usize) {
         self.backlog.borrow_mut().capacity = Some(backlog + 1);
@@ -72,6 +89,40 @@ impl TcpListener {
 }
 
 impl TcpStream {
+    /// Connects two given addresses. The caller has chosen the route and the local port.
+    ///
+    /// # Errors
+    /// As [`TcpStream::connect`]. `AddrNotAvailable` if both ends are on this machine and have the same port.
+    pub async fn connect_from(local: SocketAddr, remote: SocketAddr) -> io::Result<Self> {
+        Self::connect_between(local, remote.ip(), remote).await
+    }
+
+    /// Ends the connection with a reset. The next call on this side reports `ConnectionReset`.
+    pub fn reset(&self) {
+        self.connection().abort(ErrorKind::ConnectionReset);
+    }
+
+    /// Gives up on a silent peer. The next call on this side reports `TimedOut`.
+    pub fn time_out(&self) {
+        self.connection().abort(ErrorKind::TimedOut);
+    }
+
+    /// Whether a reset or a timeout has ended it.
+    pub fn is_broken(&self) -> bool {
+        self.connection().is_broken()
+    }
+
+    /// Sends a segment without data, which the peer's machine acknowledges (RFC 9293, section 3.8.4).
+    pub fn probe(&self) {
+        self.connection().probe();
+    }
+
+    /// `None` if the connection has ended, or stays within this machine.
+    pub fn progress(&self) -> Option<Progress> {
+        let (unacknowledged, acknowledgements) = self.connection().progress()?;
+        Some(Progress { unacknowledged, acknowledgements })
+    }
+
     /// Reads bytes that have arrived. With `peeks` they stay unread.
     ///
     /// # Errors
@@ -106,6 +157,24 @@ impl TcpStream {
 }
 
 impl UdpSocket {
+    /// Binds an address, on the terms of [`TcpListener::reserve_unchecked`].
+    pub fn bind_unchecked(addr: SocketAddr) -> Self {
+        Self::at(Node::current(), addr)
+    }
+
+    /// Sets the only sender from which it receives.
+    pub fn set_peer(&self, peer: Option<SocketAddr>) {
+        self.inbox.borrow_mut().peer = peer;
+    }
+
+    /// Sends a datagram between two given addresses. The caller has chosen the route.
+    ///
+    /// # Errors
+    /// As [`UdpSocket::send_to`].
+    pub fn send_from(&self, local: SocketAddr, remote: SocketAddr, data: &[u8]) -> io::Result<usize> {
+        self.send_between(local, remote, data)
+    }
+
     /// Returns the next datagram and its sender. With `peeks` it stays the next.
     ///
     /// # Errors

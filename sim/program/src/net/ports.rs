@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::rc::Rc;
 
 use rand::Rng as _;
 
@@ -12,9 +13,11 @@ use crate::machine::{MachineState, Node};
 /// The first ephemeral port (RFC 6335, section 6).
 pub(super) const FIRST_EPHEMERAL_PORT: u16 = 49_152;
 const ANY: IpAddr = IpAddr::V4(Ipv4Addr::UNSPECIFIED);
+/// The wildcard for both versions of IP.
+const DUAL: IpAddr = IpAddr::V6(Ipv6Addr::UNSPECIFIED);
 
-/// The sockets of one protocol, by port and address.
-pub(crate) struct PortTable<T>(BTreeMap<(u16, IpAddr), T>);
+/// The sockets of one protocol, by port and address. Several may share an address, and no list is empty.
+pub(crate) struct PortTable<T>(BTreeMap<(u16, IpAddr), Vec<T>>);
 
 impl<T> Default for PortTable<T> {
     fn default() -> Self {
@@ -23,24 +26,39 @@ impl<T> Default for PortTable<T> {
 }
 
 impl<T> PortTable<T> {
-    /// The socket that receives at an address.
-    pub(super) fn get(&self, addr: SocketAddr) -> Option<&T> {
-        self.0.get(&(addr.port(), addr.ip())).or_else(|| self.0.get(&(addr.port(), ANY)))
+    /// The sockets that receive at an address from a sender. The most specific address wins.
+    pub(super) fn get(&self, addr: SocketAddr, sender: IpAddr) -> &[T] {
+        let wildcard = if sender.is_ipv4() { ANY } else { DUAL };
+        let sockets = [addr.ip(), wildcard, DUAL].into_iter().find_map(|ip| self.0.get(&(addr.port(), ip)));
+        sockets.map_or(&[], Vec::as_slice)
     }
 
     /// Whether another socket stands in the way. `0.0.0.0` overlaps every address.
     pub(super) fn is_taken(&self, addr: SocketAddr) -> bool {
         let first_on_port = || self.0.range((addr.port(), ANY)..).next().map(|((port, _), _)| *port);
-        self.get(addr).is_some() || addr.ip() == ANY && first_on_port() == Some(addr.port())
+        !self.get(addr, ANY).is_empty() || addr.ip() == ANY && first_on_port() == Some(addr.port())
     }
 
     pub(super) fn insert(&mut self, addr: SocketAddr, socket: T) {
-        self.0.insert((addr.port(), addr.ip()), socket);
+        self.0.entry((addr.port(), addr.ip())).or_default().push(socket);
     }
+}
 
-    pub(super) fn remove(&mut self, addr: SocketAddr) {
-        self.0.remove(&(addr.port(), addr.ip()));
+impl<T> PortTable<Rc<T>> {
+    pub(super) fn remove(&mut self, addr: SocketAddr, socket: &Rc<T>) {
+        let key = (addr.port(), addr.ip());
+        let Some(sockets) = self.0.get_mut(&key) else { return };
+        sockets.retain(|other| !Rc::ptr_eq(other, socket));
+        if sockets.is_empty() {
+            self.0.remove(&key);
+        }
     }
+}
+
+/// Picks one of the sockets that share an address. A peer always gets the same, as with `SO_REUSEPORT` (socket(7)).
+pub(super) fn spread<T>(mut sockets: impl Iterator<Item = T> + Clone, peer_port: u16) -> Option<T> {
+    let index = usize::from(peer_port).checked_rem(sockets.clone().count())?;
+    sockets.nth(index)
 }
 
 /// The address of a socket that asks for `asked`. Port 0 becomes the first free one from a random start (RFC 6056, section

@@ -29,7 +29,7 @@ mod traits;
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -81,27 +81,39 @@ impl TcpStream {
     /// Outside of a program of a simulated machine.
     pub async fn connect(addr: impl ToAddr) -> io::Result<Self> {
         local(async {
-            let (node, addr) = (Node::current(), addr.to_addr()?);
-            let (from, to) = route(&node.0, addr.ip());
-            let machine = if from.is_loopback() { Some(node.0.address) } else { machine_of(to) };
-            let machine = machine.filter(|machine| node.0.knows(*machine)).ok_or_else(|| {
-                io::Error::new(io::ErrorKind::HostUnreachable, format!("{addr}: no machine has this address"))
-            })?;
-            for attempt in 0..ATTEMPTS {
-                let syn_timeout = Duration::from_secs(1 << attempt);
-                // Each attempt uses a new connection. A late SYN-ACK for an earlier attempt is therefore answered with
-                // a reset.
-                let end = ConnectionHandle::connect(&node, machine, from, (to, addr.port()).into())?;
-                let answer = poll_fn(|context| end.poll_connected(context));
-                if let Ok(answer) = timeout(syn_timeout.min(ATTEMPT_TIMEOUT), answer).await {
-                    return answer.map(|()| end.into());
-                }
-                drop(end);
-                sleep(syn_timeout.saturating_sub(ATTEMPT_TIMEOUT)).await;
-            }
-            Err(failure(io::ErrorKind::TimedOut))
+            let addr = addr.to_addr()?;
+            let (from, to) = route(&Node::current().0, addr.ip());
+            Self::connect_between((from, 0).into(), to, addr).await
         })
         .await
+    }
+
+    /// Connects to `addr`, whose route ends at `to`. Port 0 in `source` takes a free one for each attempt.
+    pub(super) async fn connect_between(
+        source: SocketAddr,
+        to: IpAddr,
+        addr: SocketAddr,
+    ) -> io::Result<Self> {
+        let node = Node::current();
+        // Only a caller that chooses its port can reach loopback from the machine's own address.
+        let is_local = source.ip().is_loopback() || source.port() != 0 && to.is_loopback();
+        let machine = if is_local { Some(node.0.address) } else { machine_of(to) };
+        let machine = machine.filter(|machine| node.0.knows(*machine)).ok_or_else(|| {
+            io::Error::new(io::ErrorKind::HostUnreachable, format!("{addr}: no machine has this address"))
+        })?;
+        for attempt in 0..ATTEMPTS {
+            let syn_timeout = Duration::from_secs(1 << attempt);
+            // Each attempt uses a new connection. A late SYN-ACK for an earlier attempt is therefore answered with
+            // a reset.
+            let end = ConnectionHandle::connect(&node, machine, source, (to, addr.port()).into())?;
+            let answer = poll_fn(|context| end.poll_connected(context));
+            if let Ok(answer) = timeout(syn_timeout.min(ATTEMPT_TIMEOUT), answer).await {
+                return answer.map(|()| end.into());
+            }
+            drop(end);
+            sleep(syn_timeout.saturating_sub(ATTEMPT_TIMEOUT)).await;
+        }
+        Err(failure(io::ErrorKind::TimedOut))
     }
 
     /// The address of this side.
@@ -216,8 +228,12 @@ impl TcpListener {
     pub(super) fn with_capacity(addr: SocketAddr, capacity: Option<usize>) -> io::Result<Self> {
         let node = Node::current();
         let addr = bound_address(&node, addr, |addr| node.0.tcp.is_taken(addr))?;
+        Ok(Self::at(node, addr, capacity))
+    }
+
+    pub(super) fn at(node: Node, addr: SocketAddr, capacity: Option<usize>) -> Self {
         let backlog = local(node.0.tcp.listen(addr, capacity));
-        Ok(Self { node, addr, backlog })
+        Self { node, addr, backlog }
     }
 
     /// Its address.
@@ -251,6 +267,6 @@ impl TcpListener {
 
 impl Drop for TcpListener {
     fn drop(&mut self) {
-        self.node.0.stop_listening(self.addr);
+        self.node.0.stop_listening(self.addr, &self.backlog);
     }
 }

@@ -11,7 +11,7 @@ use std::task::{Context, Poll, Waker};
 use contract::{Bytes, Env as _};
 
 use super::SocketStatus;
-use super::ports::{bound_address, route};
+use super::ports::{bound_address, route, spread};
 use crate::address::{ToAddr, ip_of, machine_of};
 use crate::fs::uncategorized_kind;
 use crate::local::{ThreadBound, local};
@@ -30,7 +30,7 @@ pub(crate) struct DatagramInbox {
     waiting: VecDeque<(SocketAddr, Bytes, usize)>,
     bytes: usize,
     /// A connected socket discards datagrams from other senders.
-    peer: Option<SocketAddr>,
+    pub(super) peer: Option<SocketAddr>,
     is_refused: bool,
     arrivals: u64,
     readers: Vec<Waker>,
@@ -80,10 +80,15 @@ fn linux_charge(len: usize) -> usize {
 }
 
 impl MachineState {
-    /// Returns whether a socket is bound there.
+    /// Returns whether a socket there listens to the sender.
     pub(crate) fn receive_datagram(&self, from: SocketAddr, to: SocketAddr, data: Bytes) -> bool {
         let (ports, is_linux) = (self.datagrams.borrow(), self.env.behaves_as_linux());
-        let Some(mut inbox) = ports.get(to).map(|inbox| inbox.borrow_mut()) else { return false };
+        let sockets = ports.get(to, from.ip());
+        let with_peer = |peer| sockets.iter().filter(move |inbox| inbox.borrow().peer == peer);
+        let chosen = with_peer(Some(from)).next().or_else(|| spread(with_peer(None), from.port()));
+        let Some(mut inbox) = chosen.or(sockets.first()).map(|inbox| inbox.borrow_mut()) else {
+            return false;
+        };
         let charge = if is_linux { linux_charge(data.len()) } else { data.len() };
         let is_stranger = is_linux && inbox.peer.is_some_and(|peer| peer != from);
         let has_room = inbox.bytes + charge <= RECEIVE_BUFFER_BYTES || to.port() == MAILBOX_PORT;
@@ -92,7 +97,7 @@ impl MachineState {
             inbox.waiting.push_back((from, data, charge));
             inbox.wake();
         }
-        true
+        !is_stranger
     }
 }
 
@@ -153,18 +158,22 @@ impl UdpSocket {
     #[expect(clippy::unused_async, reason = "tokio's is async")]
     pub async fn send_to(&self, data: &[u8], to: impl ToAddr) -> io::Result<usize> {
         let to = to.to_addr()?;
+        let to = SocketAddr::new(route(&self.node.0, to.ip()).1, to.port());
+        self.send_between(self.source(to.ip()), to, data)
+    }
+
+    pub(super) fn send_between(&self, from: SocketAddr, to: SocketAddr, data: &[u8]) -> io::Result<usize> {
         if data.len() > PAYLOAD_MAX {
             let message = format!("a datagram of {} bytes: {PAYLOAD_MAX} are the most", data.len());
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message));
         }
         let machine: &MachineState = &self.node.0;
-        let to = SocketAddr::new(route(machine, to.ip()).1, to.port());
         // Linux delivers to its own machine within the call, and tells a connected socket of a closed port.
         if machine.env.behaves_as_linux() && (to.ip().is_loopback() || to.ip() == ip_of(machine.address)) {
             if std::mem::take(&mut self.inbox.borrow_mut().is_refused) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
-            if !machine.receive_datagram(self.source(to.ip()), to, data.into()) && self.peer() == Some(to) {
+            if !machine.receive_datagram(from, to, data.into()) && self.peer() == Some(to) {
                 let inbox = &mut *self.inbox.borrow_mut();
                 inbox.is_refused = true;
                 inbox.wake();
@@ -256,6 +265,6 @@ impl UdpSocket {
 
 impl Drop for UdpSocket {
     fn drop(&mut self) {
-        self.node.0.datagrams.borrow_mut().remove(self.addr);
+        self.node.0.datagrams.borrow_mut().remove(self.addr, &self.inbox);
     }
 }

@@ -3,29 +3,27 @@
 //! A connection ends when both sides have sent FIN and one side knows that the other has seen both FINs. That side
 //! closes the world's stream. The other side has seen both FINs, so it ignores the disconnection.
 
+mod handle;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
-use std::io::{self, Read as _};
+use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
-use std::rc::Rc;
-use std::task::{Context, Poll, Waker};
+use std::rc::{Rc, Weak};
+use std::task::Waker;
 
 use contract::{Address, Env as _, StreamId};
-use rand::Rng as _;
 
+pub(in crate::net) use self::handle::ConnectionHandle;
 use crate::address::ip_of;
-use crate::machine::{MachineState, Node};
+use crate::machine::MachineState;
 use crate::net::SocketStatus;
-use crate::net::ports::{FIRST_EPHEMERAL_PORT, PortTable};
+use crate::net::ports::{FIRST_EPHEMERAL_PORT, PortTable, spread};
 use crate::packet::{Packet, Part, Segment};
 
 /// The most bytes in flight or unread: the largest window without scaling (RFC 9293, section 3.1), plus one byte.
 const WINDOW: usize = 1 << 16;
-/// The most that one segment carries over Ethernet: 1500 bytes without the headers (RFC 9293, section 3.7.1).
-const SEGMENT_BYTES_MAX: usize = 1460;
-/// The least that Linux's send buffer holds: the default of `tcp_wmem` (tcp(7)).
-const SEND_BUFFER_MIN: usize = 16 << 10;
 
 /// An error with Linux's text on every platform, because the text may enter a run's digest.
 pub(super) fn failure(kind: io::ErrorKind) -> io::Error {
@@ -66,10 +64,10 @@ pub(in crate::net) struct Connection {
     ip: IpAddr,
     peer_ip: IpAddr,
     state: TcpState,
-    /// Whether this side initiated the connection, and so owns its port.
-    is_outgoing: bool,
-    /// The address of its listener, until a program accepts it.
-    waits_at: Option<SocketAddr>,
+    /// Whether the stack has chosen its port, and must free it.
+    owns_port: bool,
+    /// The backlog of its listener, until a program accepts it.
+    waits_at: Option<Weak<RefCell<Backlog>>>,
     /// With Linux's behaviour: why it broke, until a call has reported that.
     error: Option<io::ErrorKind>,
     /// See [`SocketStatus::events`].
@@ -90,14 +88,18 @@ pub(in crate::net) struct Connection {
 }
 
 impl Connection {
-    fn new(key: ConnectionKey, (ip, peer_ip): (IpAddr, IpAddr), waits_at: Option<SocketAddr>) -> Self {
+    fn new(
+        key: ConnectionKey,
+        (ip, peer_ip): (IpAddr, IpAddr),
+        waits_at: Option<Weak<RefCell<Backlog>>>,
+    ) -> Self {
         let is_outgoing = waits_at.is_none();
         Self {
             key,
             ip,
             peer_ip,
             state: if is_outgoing { TcpState::SynSent } else { TcpState::SynReceived },
-            is_outgoing,
+            owns_port: false,
             waits_at,
             error: None,
             events: 0,
@@ -110,6 +112,12 @@ impl Connection {
             reader: None,
             writer: None,
         }
+    }
+
+    /// The backlog that counts a half-open connection.
+    fn backlog(&self) -> Rc<RefCell<Backlog>> {
+        let backlog = self.waits_at.as_ref().and_then(Weak::upgrade);
+        backlog.expect("a half-open connection cannot outlive its listener")
     }
 
     fn wake(&mut self) {
@@ -175,7 +183,7 @@ impl fmt::Debug for Backlog {
 /// The connections of one machine.
 #[derive(Default)]
 pub(crate) struct TcpStack {
-    listeners: RefCell<PortTable<(SocketAddr, Rc<RefCell<Backlog>>)>>,
+    listeners: RefCell<PortTable<Rc<RefCell<Backlog>>>>,
     /// Keyed by local port too, because a loopback connection has both sides on one machine.
     connections: RefCell<BTreeMap<(StreamId, u16), SharedConnection>>,
     /// The local ports of outgoing connections.
@@ -192,15 +200,8 @@ impl TcpStack {
 
     pub(super) fn listen(&self, addr: SocketAddr, capacity: Option<usize>) -> Rc<RefCell<Backlog>> {
         let backlog = Rc::new(RefCell::new(Backlog { capacity, ..Backlog::default() }));
-        self.listeners.borrow_mut().insert(addr, (addr, Rc::clone(&backlog)));
+        self.listeners.borrow_mut().insert(addr, Rc::clone(&backlog));
         backlog
-    }
-
-    /// The backlog that counts a half-open connection.
-    fn backlog_of(&self, side: &Connection) -> Rc<RefCell<Backlog>> {
-        let listeners = self.listeners.borrow();
-        let listener = side.waits_at.and_then(|addr| listeners.get(addr));
-        Rc::clone(&listener.expect("a half-open connection cannot outlive its listener").1)
     }
 
     /// Allocates the next free port in sequence, so that ports are not reused soon.
@@ -315,17 +316,19 @@ impl MachineState {
         let caller = self.tcp.connections.borrow().get(&(key.connection, key.peer_port)).cloned();
         let usual = (ip_of(self.address), ip_of(key.machine));
         let ips = caller.map_or(usual, |caller| (caller.borrow().peer_ip, caller.borrow().ip));
-        let listener = self.tcp.listeners.borrow().get((ips.0, key.port).into()).cloned();
-        let Some((addr, backlog)) = listener.filter(|(_, backlog)| backlog.borrow().capacity.is_some())
-        else {
+        let listener = {
+            let listeners = self.tcp.listeners.borrow();
+            spread(listeners.get((ips.0, key.port).into(), ips.1).iter(), key.peer_port).cloned()
+        };
+        let Some(listener) = listener.filter(|backlog| backlog.borrow().capacity.is_some()) else {
             // A SYN to a port without a listener is answered with a reset (RFC 9293, section 3.10.7.1).
             return self.reset(key);
         };
-        let backlog = &mut *backlog.borrow_mut();
+        let backlog = &mut *listener.borrow_mut();
         // As in Linux, ignore a SYN if the backlog is full. The peer will retry.
         if Some(backlog.unaccepted) < backlog.capacity {
             backlog.unaccepted += 1;
-            let side = Rc::new(RefCell::new(Connection::new(key, ips, Some(addr))));
+            let side = Rc::new(RefCell::new(Connection::new(key, ips, Some(Rc::downgrade(&listener)))));
             self.tcp.connections.borrow_mut().insert((key.connection, key.port), side);
             self.send_segment(key, Part::SynAck);
         }
@@ -334,7 +337,7 @@ impl MachineState {
     /// Handles the ACK that completes the handshake.
     fn on_handshake_ack(&self, side: SharedConnection) {
         side.borrow_mut().state = TcpState::Open;
-        let backlog = self.tcp.backlog_of(&side.borrow());
+        let backlog = side.borrow().backlog();
         let accepting = {
             let backlog = &mut *backlog.borrow_mut();
             backlog.waiting.push_back(side);
@@ -362,223 +365,23 @@ impl MachineState {
         let mut side = side.borrow_mut();
         if side.state == TcpState::SynReceived {
             self.tcp.connections.borrow_mut().remove(&(side.key.connection, side.key.port));
-            self.tcp.backlog_of(&side).borrow_mut().unaccepted -= 1;
+            side.backlog().borrow_mut().unaccepted -= 1;
         }
         side.break_off(cause);
     }
 
     /// Removes a listener and resets its unaccepted connections, as Linux does.
-    pub(super) fn stop_listening(&self, addr: SocketAddr) {
-        self.tcp.listeners.borrow_mut().remove(addr);
+    pub(super) fn stop_listening(&self, addr: SocketAddr, backlog: &Rc<RefCell<Backlog>>) {
+        self.tcp.listeners.borrow_mut().remove(addr, backlog);
         let mut orphans = Vec::new();
         self.tcp.connections.borrow_mut().retain(|_, side| {
             let side = side.borrow();
-            let is_orphan = side.waits_at == Some(addr);
+            let is_orphan = side.waits_at.as_ref().is_some_and(|it| it.as_ptr() == Rc::as_ptr(backlog));
             if is_orphan {
                 orphans.push(side.key);
             }
             !is_orphan
         });
         orphans.into_iter().for_each(|key| self.reset(key));
-    }
-}
-
-/// A program's handle on a connection. Dropping it closes the connection.
-pub(in crate::net) struct ConnectionHandle {
-    node: Node,
-    side: SharedConnection,
-}
-
-impl ConnectionHandle {
-    /// Starts a connection by sending SYN.
-    pub(super) fn connect(node: &Node, machine: Address, from: IpAddr, to: SocketAddr) -> io::Result<Self> {
-        let tcp = &node.0.tcp;
-        let port = tcp.take_port()?;
-        let key = ConnectionKey {
-            connection: node.0.shared.next_connection(),
-            port,
-            machine,
-            peer_port: to.port(),
-        };
-        let side = Rc::new(RefCell::new(Connection::new(key, (from, to.ip()), None)));
-        tcp.connections.borrow_mut().insert((key.connection, port), Rc::clone(&side));
-        node.0.send_segment(key, Part::Syn);
-        Ok(Self { node: node.clone(), side })
-    }
-
-    pub(super) fn accepted(node: &Node, side: SharedConnection) -> Self {
-        side.borrow_mut().waits_at = None;
-        Self { node: node.clone(), side }
-    }
-
-    pub(super) fn local_addr(&self) -> SocketAddr {
-        let side = self.side.borrow();
-        (side.ip, side.key.port).into()
-    }
-
-    pub(super) fn peer_addr(&self) -> SocketAddr {
-        let side = self.side.borrow();
-        (side.peer_ip, side.key.peer_port).into()
-    }
-
-    pub(in crate::net) fn status(&self) -> SocketStatus {
-        let side = self.side.borrow();
-        let is_reset = side.state == TcpState::Reset;
-        SocketStatus {
-            waiting: Some(side.unread.len()).filter(|unread| *unread > 0),
-            has_room: side.in_flight < WINDOW,
-            is_read_closed: side.fin_received || is_reset,
-            is_write_closed: side.fin_sent || is_reset,
-            has_error: side.error.is_some(),
-            events: side.events,
-        }
-    }
-
-    pub(in crate::net) fn take_error(&self) -> Option<io::ErrorKind> {
-        self.side.borrow_mut().error.take()
-    }
-
-    pub(in crate::net) fn peek(&self, buffer: &mut [u8]) -> usize {
-        buffer.iter_mut().zip(&self.side.borrow().unread).map(|(to, from)| *to = *from).count()
-    }
-
-    pub(super) fn poll_connected(&self, context: &Context<'_>) -> Poll<io::Result<()>> {
-        let side = &mut *self.side.borrow_mut();
-        match side.state {
-            TcpState::SynSent => {
-                side.writer = Some(context.waker().clone());
-                Poll::Pending
-            }
-            TcpState::Refused => Poll::Ready(Err(failure(io::ErrorKind::ConnectionRefused))),
-            _ => Poll::Ready(Ok(())),
-        }
-    }
-
-    pub(in crate::net) fn poll_readable(&self, context: &Context<'_>) -> Poll<()> {
-        let status = self.status();
-        if status.waiting.is_some() || status.is_read_closed {
-            return Poll::Ready(());
-        }
-        self.side.borrow_mut().reader = Some(context.waker().clone());
-        Poll::Pending
-    }
-
-    pub(in crate::net) fn poll_writable(&self, context: &Context<'_>) -> Poll<()> {
-        let status = self.status();
-        if status.has_room || status.is_write_closed {
-            return Poll::Ready(());
-        }
-        self.side.borrow_mut().writer = Some(context.waker().clone());
-        Poll::Pending
-    }
-
-    /// Whether one write takes several buffers, as `writev` does.
-    pub(super) fn gathers(&self) -> bool {
-        self.node.0.env.behaves_as_linux()
-    }
-
-    pub(super) fn poll_write_vectored(
-        &self,
-        context: &Context<'_>,
-        parts: &[io::IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let mut data = Vec::new();
-        for part in
-            parts.iter().filter(|part| !part.is_empty()).take(if self.gathers() { usize::MAX } else { 1 })
-        {
-            data.extend_from_slice(&part[..part.len().min(WINDOW - data.len())]);
-        }
-        self.poll_write(context, &data)
-    }
-
-    pub(in crate::net) fn poll_read(
-        &self,
-        context: &Context<'_>,
-        buffer: &mut [u8],
-    ) -> Poll<io::Result<usize>> {
-        let side = &mut *self.side.borrow_mut();
-        if side.unread.is_empty() && !buffer.is_empty() && !side.fin_received {
-            if side.state == TcpState::Reset {
-                let is_linux = self.node.0.env.behaves_as_linux();
-                let error = if is_linux { side.error.take() } else { Some(io::ErrorKind::ConnectionReset) };
-                return Poll::Ready(error.map_or(Ok(0), |kind| Err(failure(kind))));
-            }
-            side.reader = Some(context.waker().clone());
-            return Poll::Pending;
-        }
-        let length = side.unread.read(buffer)?;
-        side.read += length;
-        // Avoid silly window syndrome as Linux does (RFC 9293, section 3.8.6.2.2): send a window update only if it at
-        // least doubles the advertised window and frees a whole segment. A peer that has sent FIN needs no update.
-        let advertised = WINDOW - side.unread.len() - side.read;
-        if side.read >= advertised.max(SEGMENT_BYTES_MAX)
-            && !side.fin_received
-            && side.state == TcpState::Open
-        {
-            let read = std::mem::take(&mut side.read);
-            self.node.0.send_segment(side.key, Part::Ack(read as u32));
-        }
-        Poll::Ready(Ok(length))
-    }
-
-    pub(in crate::net) fn poll_write(&self, context: &Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
-        let side = &mut *self.side.borrow_mut();
-        if side.fin_sent || side.state == TcpState::Reset {
-            let is_unexpected = !side.fin_sent && !side.fin_received;
-            let usual = is_unexpected.then_some(io::ErrorKind::ConnectionReset);
-            let error = if self.node.0.env.behaves_as_linux() { side.error.take() } else { usual };
-            return Poll::Ready(Err(failure(error.unwrap_or(io::ErrorKind::BrokenPipe))));
-        }
-        let mut length = data.len().min(WINDOW - side.in_flight);
-        if length > SEND_BUFFER_MIN && self.node.0.env.behaves_as_linux() {
-            let draw = || self.node.rng().random_range(SEND_BUFFER_MIN..=WINDOW);
-            length = length.min(*side.send_buffer.get_or_insert_with(draw));
-            // A caller takes a short write for a full buffer, and waits for the next event.
-            side.events += 1;
-        }
-        if length == 0 && !data.is_empty() {
-            side.writer = Some(context.waker().clone());
-            return Poll::Pending;
-        }
-        side.in_flight += length;
-        for part in data[..length].chunks(SEGMENT_BYTES_MAX) {
-            self.node.0.send_segment(side.key, Part::Data(part.into()));
-        }
-        Poll::Ready(Ok(length))
-    }
-
-    /// Shuts down writing by sending FIN.
-    pub(in crate::net) fn finish(&self) {
-        let side = &mut *self.side.borrow_mut();
-        if side.state == TcpState::Open && !side.fin_sent {
-            side.fin_sent = true;
-            self.node.0.send_segment(side.key, Part::Fin { after_yours: side.fin_received });
-        }
-    }
-}
-
-impl Drop for ConnectionHandle {
-    fn drop(&mut self) {
-        let (key, state, is_outgoing, is_read) = {
-            let side = self.side.borrow();
-            (side.key, side.state, side.is_outgoing, side.unread.is_empty())
-        };
-        let tcp = &self.node.0.tcp;
-        tcp.connections.borrow_mut().remove(&(key.connection, key.port));
-        if is_outgoing {
-            tcp.ports.borrow_mut().remove(&key.port);
-        }
-        match state {
-            TcpState::Open if is_read => self.finish(),
-            // Closing with unread data sends a reset, so that the peer learns of the loss (RFC 1122, section 4.2.2.13).
-            TcpState::Open | TcpState::SynSent => self.node.0.reset(key),
-            TcpState::SynReceived | TcpState::Refused | TcpState::Reset => {}
-        }
-    }
-}
-
-impl fmt::Debug for ConnectionHandle {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} > {}", self.local_addr(), self.peer_addr())
     }
 }
