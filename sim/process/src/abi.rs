@@ -6,10 +6,13 @@ use std::marker::PhantomData;
 
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
+use nix::libc;
 
 pub(crate) const SECOND: u64 = 1_000_000_000;
 /// Longer times are cut to this one, so that no sum overflows. It is about 146 years.
 const FOREVER: u64 = 1 << 62;
+/// The most bytes that one call moves. A longer one is short, as it is on Linux above 2 GiB.
+const TRANSFER_BYTES_MAX: u64 = 64 << 20;
 
 /// The address of a `T` in a guest's memory. It may be null, or point to nothing.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -46,6 +49,28 @@ pub(crate) struct Span {
 
 impl Span {
     pub(crate) const NULL: Self = Self { address: 0, len: 0 };
+
+    /// How many bytes one call moves for these buffers.
+    pub(crate) fn total_len(buffers: &[Self]) -> usize {
+        buffers.iter().fold(0_u64, |sum, buffer| sum.saturating_add(buffer.len)).min(TRANSFER_BYTES_MAX)
+            as usize
+    }
+
+    /// Calls `write` for the part of the bytes that goes into each buffer. Returns their number.
+    pub(crate) fn spread(
+        buffers: &[Self],
+        bytes: &[u8],
+        write: impl Fn(u64, &[u8]) -> nix::Result<()>,
+    ) -> nix::Result<u64> {
+        let mut rest = bytes;
+        for Self { address, len } in buffers {
+            let part = rest.split_off(..rest.len().min(*len as usize)).unwrap_or_default();
+            if !part.is_empty() {
+                write(*address, part)?;
+            }
+        }
+        Ok(bytes.len() as u64)
+    }
 }
 
 /// The unit of mappings and of the page cache.
@@ -115,7 +140,8 @@ pub(crate) struct Limit {
     pub(crate) hard: u64,
 }
 
-/// `siginfo_t` of `include/uapi/asm-generic/siginfo.h`, with the fields of `kill` and of SIGCHLD.
+/// `siginfo_t` of `include/uapi/asm-generic/siginfo.h`, with the fields of `kill`. Those of a timer are its
+/// id in `sender`, and its overruns in `user`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
 pub(crate) struct SignalRecord {
@@ -125,6 +151,26 @@ pub(crate) struct SignalRecord {
     pub(crate) padding: u32,
     pub(crate) sender: i32,
     pub(crate) user: u32,
-    pub(crate) status: i32,
-    pub(crate) rest: [u8; 100],
+    /// The status of a child, the value of a timer or of `sigqueue`, or a descriptor.
+    pub(crate) value: u64,
+    pub(crate) rest: [u8; 96],
+}
+
+/// `struct sigevent` of `include/uapi/asm-generic/siginfo.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(crate) struct SignalEvent {
+    pub(crate) value: u64,
+    pub(crate) signal: i32,
+    pub(crate) method: i32,
+    pub(crate) thread: i32,
+    rest: [u8; 44],
+}
+const _: () = assert!(size_of::<SignalEvent>() == size_of::<libc::sigevent>());
+
+impl SignalEvent {
+    /// A signal to the whole process.
+    pub(crate) fn new(signal: i32, value: u64) -> Self {
+        Self { signal, value, method: libc::SIGEV_SIGNAL, ..Self::zeroed() }
+    }
 }

@@ -36,7 +36,7 @@ impl Watch {
         let wanted = self.events?;
         if wanted & libc::EPOLLET as u32 != 0
             && self.reported.is_some()
-            && self.reported == description.edges()
+            && self.reported == description.edges(thread)
         {
             return None;
         }
@@ -98,7 +98,7 @@ impl Epoll {
         for (index, watch) in watches.iter_mut().enumerate() {
             let Some(events) = watch.events(thread) else { continue };
             reports.push(EpollEvent { events, data: watch.data });
-            watch.reported = watch.description.upgrade().and_then(|description| description.edges());
+            watch.reported = watch.description.upgrade().and_then(|description| description.edges(thread));
             watch.events = watch.events.filter(|wanted| wanted & libc::EPOLLONESHOT as u32 == 0);
             if reports.len() == most {
                 // The next call begins with the watches that did not fit, so none starves.

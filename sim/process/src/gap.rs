@@ -1,7 +1,6 @@
 //! The parts of Linux that guests ask for, and that this crate lacks.
 
 use std::fmt;
-use std::path::Path;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -10,46 +9,7 @@ use syscalls::Sysno;
 use crate::calls::call_name;
 
 /// Runtimes and common tools try these calls, beside those that the table refuses.
-const PROBED_CALLS: [Sysno; 7] = [
-    Sysno::fgetxattr,
-    Sysno::fsetxattr,
-    Sysno::get_mempolicy,
-    Sysno::getxattr,
-    Sysno::lgetxattr,
-    Sysno::mincore,
-    Sysno::pidfd_open,
-];
-
-/// They also look at these files and folders, mostly for the size and the limits of the machine.
-const PROBED_FILES: [&str; 18] = [
-    "/proc/cgroups",
-    "/proc/cpuinfo",
-    "/proc/filesystems",
-    "/proc/mounts",
-    "/proc/net/if_inet6",
-    "/proc/net/ipv6_route",
-    "/proc/self/auxv",
-    "/proc/self/cgroup",
-    "/proc/self/coredump_filter",
-    "/proc/self/fd",
-    "/proc/self/mountinfo",
-    "/proc/self/stat",
-    "/proc/self/statm",
-    "/proc/stat",
-    "/proc/sys",
-    "/proc/version",
-    "/proc/version_signature",
-    "/sys",
-];
-
-/// Allocators and runtimes try these options of `prctl`.
-const PROBED_PROCESS_OPTIONS: [i32; 5] = [
-    libc::PR_SET_VMA,
-    libc::PR_GET_THP_DISABLE,
-    libc::PR_SET_THP_DISABLE,
-    libc::PR_CAPBSET_READ,
-    libc::PR_SET_PDEATHSIG,
-];
+const PROBED_CALLS: [Sysno; 3] = [Sysno::mincore, Sysno::perf_event_open, Sysno::seccomp];
 
 /// A request of a guest that failed or was ignored, although Linux would have served it. It displays as a short name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -69,21 +29,26 @@ pub(crate) enum Feature {
     Call(u64, Option<&'static str>),
     RefusedCall(u64),
     Ioctl(u32),
-    /// A path in `/proc` or `/sys`.
+    /// A command of `fcntl`.
+    FileCommand(i32),
+    /// A path in `/proc`, `/sys` or `/dev`.
     File(String),
     SocketOption {
         level: i32,
         option: i32,
     },
-    /// An address is taken, and the socket has asked to share it.
-    SharedPort,
+    /// A control message of `sendmsg`.
+    Ancillary {
+        level: i32,
+        kind: i32,
+    },
+    UrgentData,
     ProcessOption(i32),
     AddressFamily(i32),
+    /// The modes of `fallocate` that shift a file's content.
     AllocationMode,
-    UnnamedFile,
-    SignalDrivenIo,
-    ProgramOnVolume,
-    /// The supervisor needs a real descriptor for each open file of the host, and for each mapped file.
+    CpuLimit,
+    /// The supervisor needs a real descriptor for each mapped file.
     HostDescriptors,
 }
 
@@ -114,59 +79,41 @@ impl Gap {
 }
 
 impl Feature {
-    /// `None` if the option works, or if it only tunes the speed of a real network.
-    pub(crate) fn of_socket_option(level: i32, option: i32) -> Option<Self> {
-        match (level, option) {
-            (libc::SOL_SOCKET, libc::SO_RCVTIMEO | libc::SO_SNDTIMEO | libc::SO_REUSEADDR)
-            | (libc::SOL_SOCKET, libc::SO_RCVBUF | libc::SO_SNDBUF | libc::SO_PRIORITY)
-            | (libc::IPPROTO_TCP, libc::TCP_NODELAY | libc::TCP_QUICKACK | libc::TCP_CORK)
-            | (libc::IPPROTO_TCP, libc::TCP_DEFER_ACCEPT | libc::TCP_FASTOPEN)
-            | (libc::IPPROTO_IP, libc::IP_TOS) => None,
-            _ => Some(Self::SocketOption { level, option }),
-        }
-    }
-
     fn is_probed(&self) -> bool {
         match self {
             Self::Call(number, _) => PROBED_CALLS.iter().any(|call| call.id() as u64 == *number),
-            // The JVM looks for the folder of its own thread.
-            Self::File(path) if path.strip_prefix("/proc/").is_some_and(|id| id.parse::<u32>().is_ok()) => {
-                true
-            }
-            Self::File(path) => PROBED_FILES.iter().any(|probed| Path::new(path).starts_with(probed)),
-            Self::ProcessOption(option) => PROBED_PROCESS_OPTIONS.contains(option),
-            Self::AddressFamily(family) => *family == libc::AF_INET6,
             // `cp` tries it for every file.
             Self::Ioctl(request) => *request as libc::Ioctl == libc::FICLONE,
-            Self::SocketOption { level, option } => common_option_name(*level, *option).is_some(),
-            Self::RefusedCall(_) | Self::AllocationMode | Self::UnnamedFile => true,
-            Self::SharedPort | Self::SignalDrivenIo | Self::ProgramOnVolume | Self::HostDescriptors => false,
+            // Real kernels differ in these too, by their version and their configuration.
+            Self::File(_)
+            | Self::FileCommand(_)
+            | Self::ProcessOption(_)
+            | Self::AddressFamily(_)
+            | Self::SocketOption { .. }
+            | Self::Ancillary { .. }
+            | Self::RefusedCall(_)
+            | Self::AllocationMode => true,
+            Self::UrgentData | Self::CpuLimit | Self::HostDescriptors => false,
         }
     }
 }
 
 fn common_option_name(level: i32, option: i32) -> Option<&'static str> {
     Some(match (level, option) {
-        (libc::SOL_SOCKET, libc::SO_BROADCAST) => "SO_BROADCAST",
-        (libc::SOL_SOCKET, libc::SO_KEEPALIVE) => "SO_KEEPALIVE",
-        (libc::SOL_SOCKET, libc::SO_LINGER) => "SO_LINGER",
-        (libc::SOL_SOCKET, libc::SO_REUSEPORT) => "SO_REUSEPORT",
+        (libc::SOL_SOCKET, libc::SO_BINDTODEVICE) => "SO_BINDTODEVICE",
+        (libc::SOL_SOCKET, libc::SO_RCVLOWAT) => "SO_RCVLOWAT",
+        (libc::SOL_SOCKET, libc::SO_TIMESTAMP) => "SO_TIMESTAMP",
         (libc::IPPROTO_IP, libc::IP_RECVERR) => "IP_RECVERR",
-        (libc::IPPROTO_TCP, libc::TCP_KEEPCNT) => "TCP_KEEPCNT",
-        (libc::IPPROTO_TCP, libc::TCP_KEEPIDLE) => "TCP_KEEPIDLE",
-        (libc::IPPROTO_TCP, libc::TCP_KEEPINTVL) => "TCP_KEEPINTVL",
-        (libc::IPPROTO_TCP, libc::TCP_USER_TIMEOUT) => "TCP_USER_TIMEOUT",
+        (libc::IPPROTO_TCP, libc::TCP_DEFER_ACCEPT) => "TCP_DEFER_ACCEPT",
         _ => return None,
     })
 }
 
 fn common_ioctl_name(request: u32) -> Option<&'static str> {
     Some(match request as libc::Ioctl {
-        libc::FIOASYNC => "FIOASYNC",
         libc::FIONREAD => "FIONREAD",
         libc::FICLONE => "FICLONE",
         libc::FS_IOC_GETFLAGS => "FS_IOC_GETFLAGS",
-        libc::TIOCOUTQ => "SIOCOUTQ",
         _ => return None,
     })
 }
@@ -180,20 +127,19 @@ impl fmt::Display for Gap {
                 Some(name) => write!(f, "ioctl {name}"),
                 None => write!(f, "ioctl {request:#x}"),
             },
+            Feature::FileCommand(command) => write!(f, "fcntl {command}"),
             Feature::File(ref path) => write!(f, "{}", path.escape_debug()),
             Feature::SocketOption { level, option } => match common_option_name(level, option) {
                 Some(name) => f.write_str(name),
                 None => write!(f, "socket option {option} of level {level}"),
             },
             Feature::ProcessOption(option) => write!(f, "prctl {option:#x}"),
-            Feature::AddressFamily(libc::AF_INET6) => f.write_str("AF_INET6"),
             Feature::AddressFamily(family) => write!(f, "address family {family}"),
-            Feature::AllocationMode => f.write_str("fallocate (modes)"),
-            Feature::SharedPort => f.write_str("SO_REUSEPORT"),
-            Feature::UnnamedFile => f.write_str("O_TMPFILE"),
-            Feature::SignalDrivenIo => f.write_str("O_ASYNC"),
-            Feature::ProgramOnVolume => f.write_str("execve (of a file that a guest wrote)"),
-            Feature::HostDescriptors => f.write_str("more open files than the host's `ulimit -n`"),
+            Feature::Ancillary { level, kind } => write!(f, "control message {kind} of level {level}"),
+            Feature::UrgentData => f.write_str("MSG_OOB"),
+            Feature::AllocationMode => f.write_str("fallocate (collapse or insert)"),
+            Feature::CpuLimit => f.write_str("RLIMIT_CPU"),
+            Feature::HostDescriptors => f.write_str("more mapped files than the host's `ulimit -Hn`"),
         }
     }
 }

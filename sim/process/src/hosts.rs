@@ -24,17 +24,12 @@ impl HostNames {
 
     /// The text of hosts(5).
     pub(crate) fn table(&self, node: &Node) -> String {
-        let mut text = "127.0.0.1 localhost\n".to_owned();
+        let mut text = "127.0.0.1 localhost\n::1 ip6-localhost ip6-loopback\n".to_owned();
         for machine in node.machines() {
             let mut names = self.0.borrow().get(&machine).cloned().unwrap_or_default();
             names.push(machine.to_string());
             text += &format!("{} {}\n", ip_of(machine), names.join(" "));
         }
         text
-    }
-
-    /// Whether several machines may share a name.
-    pub(crate) fn may_be_shared(&self) -> bool {
-        !self.0.borrow().is_empty()
     }
 }

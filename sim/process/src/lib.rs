@@ -5,12 +5,11 @@
 //!
 //! | A guest uses | and gets |
 //! |---|---|
-//! | `/data` | the node's simulated disk |
-//! | `/tmp`, `/dev/shm`, [`SDK_FOLDER`] | memory that a restart empties |
-//! | `/proc`, `/sys`, `/dev`, names of users and hosts | a few fixed files |
+//! | `/tmp`, `/run`, `/dev/shm` | memory that a restart empties |
+//! | `/proc`, `/sys`, `/dev` | files made from the simulated machine |
 //! | [`HERE`] | the folder of a [`Project`], read-only |
-//! | any other path | the host's files, read-only |
-//! | TCP and UDP over IPv4 | [`program::net`] |
+//! | `/data`, and any other path | the node's simulated disk, over the host's files |
+//! | TCP and UDP | [`program::net`] |
 //! | clocks, `RDTSC`, random bytes | the machine's clocks and the seed |
 //!
 //! This is no sandbox for hostile programs.
@@ -32,39 +31,54 @@
 //!
 //! A crash drops the machine's tasks, which kills its guests.
 //!
-//! Reading order: `command.rs`, `thread.rs`, `calls/table.rs`, then `trace/` for the mechanism and `files/` for paths.
+//! Reading order: `linux.rs`, `thread.rs`, `calls/table.rs`, then `trace/` for the mechanism and `files/` for paths.
 //! Structures and error numbers are those of Linux 6.1 and its manual pages, section 2.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 mod abi;
+mod aio;
 mod busy;
 mod calls;
 mod changes;
+mod child;
+mod clock;
 mod command;
+mod credentials;
 mod descriptor;
 mod epoll;
+mod executable;
 mod files;
+mod futex;
 mod gap;
 mod hosts;
+mod inotify;
+mod ipc;
 mod kernel;
+mod lifecycle;
 mod limits;
+mod linux;
 mod mappings;
 mod observer;
 mod pipe;
 mod polling;
 mod process;
+mod procfs;
+mod resources;
 mod signal;
 mod socket;
 mod thread;
+mod timer;
 mod trace;
 
 pub use busy::guest_cpu_time;
 pub use changes::Changes;
-pub use command::{Child, Command, Input, Linux, Output, StartError, StopSignal};
-pub use files::{DATA, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER};
+pub use child::{Child, Input, Output};
+pub use command::{Command, StartError, StopSignal};
+pub use files::{DATA, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER, is_in_memory, path_of_stored};
 pub use gap::Gap;
 pub use limits::Excess;
+pub use linux::{LINUX_VERSION, Linux};
 pub use observer::{Observation, Observer};
 pub use process::Exit;
 pub use trace::{can_hide_rdrand, cpu_model};

@@ -1,12 +1,12 @@
-//! The limits of a machine. They protect the host, so they are outside the simulation: no guest sees them.
+//! The limits of a machine. They protect the host, so they are outside the simulation: no call fails at them.
 
 use std::time::Duration;
 
 /// The threads of all processes together.
 pub(crate) const THREADS_MAX: usize = 1024;
-/// The resident memory of all processes together. A machine also claims to have this much.
+/// The resident memory of all processes together, unless the machine has [another size](crate::Linux::set_size).
 pub(crate) const MEMORY_BYTES: u64 = 4 << 30;
-/// The sizes of all files together.
+/// The content of all files together. Holes count little.
 pub(crate) const FILE_BYTES_MAX: u64 = 4 << 30;
 /// The CPU time that a thread may use between two calls.
 pub(crate) const SPIN_MAX: Duration = Duration::from_secs(5);
@@ -26,7 +26,7 @@ pub enum Excess {
     Threads(u64),
     /// Its processes hold more than this many bytes.
     Memory(u64),
-    /// Its files have more than this many bytes, with their holes.
+    /// Its files have more than this many bytes.
     Files(u64),
     /// A real process died unexpectedly, for example because the host ran out of memory.
     ProcessLost,

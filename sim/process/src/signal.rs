@@ -1,73 +1,108 @@
 //! Signals that are pending, and what a process does with each (signal(7)).
 //!
-//! They stay pending here, and reach the real kernel only at the moment when a handler must run. Equal signals merge,
-//! even real-time ones. No signal stops a process.
+//! They stay pending here, and reach the real kernel only at the moment when a handler must run.
 
-use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::cell::{Cell, RefCell};
 
 use bytemuck::{Pod, Zeroable};
 use nix::libc;
 
 use crate::abi::SignalRecord;
-use crate::process::Exit;
-use crate::trace::USER_ID;
+use crate::credentials::USER_ID;
+use crate::process::{ChildEvent, Exit};
 
 pub(crate) const SIGNAL_MAX: i32 = 64;
+/// The kernel's `SIGRTMIN`. From here on, equal signals queue up instead of merging.
+const FIRST_REAL_TIME: i32 = 32;
+/// The signals that stop a process by default.
+pub(crate) const STOP_SIGNALS: SignalSet =
+    bit(libc::SIGSTOP) | bit(libc::SIGTSTP) | bit(libc::SIGTTIN) | bit(libc::SIGTTOU);
 
 /// `sigset_t` of `arch/x86/include/asm/signal.h`. See [`bit`].
 pub(crate) type SignalSet = u64;
 
-/// A signal with the details that its handler sees.
+/// A signal with the details that its handler sees. The fields are those of a [`SignalRecord`].
 #[derive(Clone, Copy)]
 pub(crate) struct Signal {
     pub(crate) number: i32,
     /// The `si_code`.
     pub(crate) code: i32,
     pub(crate) sender: i32,
-    /// The exit status, in a SIGCHLD.
-    pub(crate) status: i32,
+    pub(crate) user: u32,
+    pub(crate) value: u64,
 }
 
 impl Signal {
     pub(crate) fn new(number: i32, code: i32, sender: i32) -> Self {
-        Self { number, code, sender, status: 0 }
+        Self { number, code, sender, user: USER_ID, value: 0 }
     }
 
-    /// The SIGCHLD about a child's end.
-    pub(crate) fn of_child(child: i32, exit: Exit) -> Self {
-        let (code, status) = match exit {
-            Exit::Status(status) => (libc::CLD_EXITED, status.into()),
-            _ => (libc::CLD_KILLED, exit.wait_status()),
+    /// A signal that no process has sent.
+    pub(crate) fn of_kernel(number: i32) -> Self {
+        Self { user: 0, ..Self::new(number, libc::SI_KERNEL, 0) }
+    }
+
+    /// The SIGCHLD about a child.
+    pub(crate) fn of_child(child: i32, event: ChildEvent) -> Self {
+        let (code, status) = match event {
+            ChildEvent::Ended(Exit::Status(status)) => (libc::CLD_EXITED, status.into()),
+            ChildEvent::Ended(Exit::Signal(number)) => (libc::CLD_KILLED, number),
+            ChildEvent::Stopped(number) => (libc::CLD_STOPPED, number),
+            ChildEvent::Continued => (libc::CLD_CONTINUED, libc::SIGCONT),
         };
-        Self { number: libc::SIGCHLD, code, sender: child, status }
+        Self { value: status as u64, ..Self::new(libc::SIGCHLD, code, child) }
     }
 
     pub(crate) fn record(self) -> SignalRecord {
-        let Self { number, code, sender, status } = self;
-        SignalRecord { number, code, sender, user: USER_ID as u32, status, ..SignalRecord::zeroed() }
+        let Self { number, code, sender, user, value } = self;
+        SignalRecord { number, code, sender, user, value, ..SignalRecord::zeroed() }
     }
 }
 
 /// The bit of a signal in a mask.
-pub(crate) fn bit(number: i32) -> u64 {
+pub(crate) const fn bit(number: i32) -> SignalSet {
     1 << (number - 1)
 }
 
 #[derive(Default)]
-pub(crate) struct PendingSignals(RefCell<BTreeMap<i32, Signal>>);
+pub(crate) struct PendingSignals {
+    /// The oldest first.
+    queue: RefCell<Vec<Signal>>,
+    /// How many have been sent.
+    pub(crate) arrivals: Cell<u64>,
+}
 
 impl PendingSignals {
     pub(crate) fn add(&self, signal: Signal) {
-        self.0.borrow_mut().entry(signal.number).or_insert(signal);
+        self.arrivals.update(|count| count + 1);
+        if signal.number >= FIRST_REAL_TIME || self.mask() & bit(signal.number) == 0 {
+            self.queue.borrow_mut().push(signal);
+        }
     }
 
-    pub(crate) fn mask(&self) -> u64 {
-        self.0.borrow().keys().fold(0, |mask, number| mask | bit(*number))
+    /// Adds expirations to the pending signal of a timer. Returns its overruns, or `None` if it is not pending.
+    pub(crate) fn add_overruns(&self, timer: i32, count: u32) -> Option<u32> {
+        let mut queue = self.queue.borrow_mut();
+        let signal =
+            queue.iter_mut().find(|signal| signal.code == libc::SI_TIMER && signal.sender == timer)?;
+        signal.user = signal.user.saturating_add(count).min(i32::MAX as u32);
+        Some(signal.user)
     }
 
-    pub(crate) fn take(&self, number: i32) -> Option<Signal> {
-        self.0.borrow_mut().remove(&number)
+    pub(crate) fn mask(&self) -> SignalSet {
+        self.queue.borrow().iter().fold(0, |mask, signal| mask | bit(signal.number))
+    }
+
+    /// Takes the lowest signal of a set.
+    pub(crate) fn take(&self, set: SignalSet) -> Option<Signal> {
+        let number = (self.mask() & set).trailing_zeros() as i32 + 1;
+        let mut queue = self.queue.borrow_mut();
+        let index = queue.iter().position(|signal| signal.number == number)?;
+        Some(queue.remove(index))
+    }
+
+    pub(crate) fn discard(&self, set: SignalSet) {
+        self.queue.borrow_mut().retain(|signal| bit(signal.number) & set == 0);
     }
 }
 
@@ -85,6 +120,7 @@ pub(crate) struct SignalAction {
 pub(crate) enum Disposition {
     Ignore,
     Terminate,
+    Stop,
     Handle,
 }
 
@@ -92,10 +128,18 @@ impl SignalAction {
     pub(crate) fn disposition(self, number: i32) -> Disposition {
         match (self.handler, number) {
             (libc::SIG_IGN, _) => Disposition::Ignore,
-            (libc::SIG_DFL, libc::SIGCHLD..=libc::SIGURG | libc::SIGWINCH) => Disposition::Ignore,
+            (libc::SIG_DFL, _) if bit(number) & STOP_SIGNALS != 0 => Disposition::Stop,
+            (libc::SIG_DFL, libc::SIGCHLD | libc::SIGCONT | libc::SIGURG | libc::SIGWINCH) => {
+                Disposition::Ignore
+            }
             (libc::SIG_DFL, _) => Disposition::Terminate,
             _ => Disposition::Handle,
         }
+    }
+
+    /// Whether it is `SIG_IGN`, which for SIGCHLD differs from the default.
+    pub(crate) fn is_ignoring(self) -> bool {
+        self.handler == libc::SIG_IGN
     }
 
     pub(crate) fn has(self, flag: i32) -> bool {

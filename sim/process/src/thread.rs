@@ -17,7 +17,7 @@ use crate::limits::{Excess, SPIN_MAX};
 use crate::observer::{Observation, Observer};
 use crate::process::{Exit, Process};
 use crate::signal::{Disposition, PendingSignals, Signal, bit};
-use crate::trace::{Stop, Tracee, WATCHDOG_PERIOD};
+use crate::trace::{FIRST_READ_NANOS, Stop, Tracee, WATCHDOG_PERIOD};
 
 /// The nanoseconds that a call takes. Computing is free, so these draws decide which thread runs next.
 pub(crate) const CALL_NANOS: Range<u64> = 500..1_500;
@@ -26,15 +26,38 @@ pub(crate) const WAKE_NANOS: Range<u64> = 2_000..42_000;
 /// The first pause of a thread that waits in a loop. Each further one is half as long as the wait so far.
 const SPIN_PAUSE_MIN: Duration = Duration::from_micros(20);
 
+/// The length of a thread's name, without its final zero (`TASK_COMM_LEN`).
+pub(crate) const NAME_BYTES_MAX: usize = 15;
+
+/// The settings of sched(7). Guests read them back, but the seed decides which thread runs.
+#[derive(Clone, Default)]
+pub(crate) struct Scheduling {
+    pub(crate) nice: i32,
+    pub(crate) policy: i32,
+    /// The allowed cores in order, unless all are.
+    pub(crate) cores: Option<Vec<u32>>,
+}
+
 pub(crate) struct Thread {
     pub(crate) id: i32,
     pub(crate) process: Rc<Process>,
-    pub(crate) tracee: Tracee,
+    /// After an `exec` by a later thread, a new first thread takes it over.
+    pub(crate) tracee: Rc<Tracee>,
+    pub(crate) name: Rc<RefCell<Vec<u8>>>,
+    pub(crate) scheduling: RefCell<Scheduling>,
+    /// See [`Process::cpu_nanos`].
+    pub(crate) cpu_nanos: Rc<Cell<u64>>,
+    /// The time that its next read of a clock takes.
+    pub(crate) read_nanos: Cell<u64>,
+    /// The address of the head of its robust futexes, or 0.
+    pub(crate) robust_list: Cell<u64>,
     pub(crate) signals: PendingSignals,
     /// The address of the word that is cleared and woken when the thread ends, or 0.
     pub(crate) clear_at_exit: Cell<u64>,
     /// The first thread of a process has exited, while others still run.
     pub(crate) is_zombie: Cell<bool>,
+    /// Whether its call waits for an event.
+    pub(crate) is_waiting: Cell<bool>,
     /// How many of its latest calls were polls that found nothing and were not to wait.
     pub(crate) empty_polls: Cell<u32>,
     /// How many tiny sleeps it has had since its latest call that was no sleep, futex or wait for events.
@@ -47,24 +70,30 @@ pub(crate) struct Thread {
 
 impl Thread {
     /// Registers a stopped thread, and spawns its task.
-    pub(crate) fn start(kernel: &Rc<Kernel>, id: i32, process: Rc<Process>, tracee: Tracee) -> Rc<Self> {
-        let (signals, clear_at_exit, is_zombie, empty_polls, naps, has_ended, waker) = Default::default();
+    pub(crate) fn start(kernel: &Rc<Kernel>, id: i32, process: Rc<Process>, tracee: Rc<Tracee>) -> Rc<Self> {
         let thread = Rc::new(Self {
             id,
+            name: if id == process.id { Rc::clone(&process.name) } else { Rc::default() },
             process,
             tracee,
-            signals,
-            clear_at_exit,
-            is_zombie,
-            empty_polls,
-            naps,
+            scheduling: RefCell::default(),
+            cpu_nanos: Rc::default(),
+            read_nanos: Cell::new(FIRST_READ_NANOS),
+            robust_list: Cell::new(0),
+            signals: PendingSignals::default(),
+            clear_at_exit: Cell::new(0),
+            is_zombie: Cell::new(false),
+            is_waiting: Cell::new(false),
+            empty_polls: Cell::new(0),
+            naps: Cell::new(0),
             failed_probe: Cell::new(None),
-            has_ended,
-            waker,
+            has_ended: Cell::new(false),
+            waker: RefCell::default(),
         });
         kernel.threads.borrow_mut().insert(id, Rc::clone(&thread));
         kernel.processes.borrow_mut().insert(thread.process.id, Rc::clone(&thread.process));
-        let (kernel, this) = (Rc::clone(kernel), Rc::clone(&thread));
+        let kernel = Rc::clone(kernel);
+        let this = Rc::clone(&thread);
         drop(program::spawn(async move {
             let mut running = pin!(this.run(&kernel));
             let exit = poll_fn(|context| {
@@ -85,17 +114,25 @@ impl Thread {
     /// Returns how the process must end, or `None` once only this thread has ended.
     async fn run(self: &Rc<Self>, kernel: &Rc<Kernel>) -> Option<Exit> {
         kernel.delay(WAKE_NANOS).await;
-        // `parked` is how long the thread has waited in a loop without system calls.
-        let (mut fault, mut parked) = (0, Duration::ZERO);
+        let mut fault = 0;
+        // How long the thread has waited in a loop without system calls.
+        let mut parked = Duration::ZERO;
         while !self.has_ended.get() {
             if fault == 0
                 && !self.tracee.has_sent_signal()
-                && let Err(exit) = self.deliver_signal(None)
+                && let Err(exit) = self.deliver_signal(kernel, None)
             {
                 return Some(exit);
             }
+            if self.process.is_stopped.get() {
+                poll_fn(|_| if self.process.is_stopped.get() { Poll::Pending } else { Poll::Ready(()) })
+                    .await;
+                continue;
+            }
             let waited = std::mem::take(&mut parked);
-            match kernel.with_clocks(|| self.compute(kernel, std::mem::take(&mut fault), !waited.is_zero())) {
+            match kernel
+                .with_clocks(self, || self.compute(kernel, std::mem::take(&mut fault), !waited.is_zero()))
+            {
                 Ok(Stop::Call { .. }) if kernel.busy.borrow().is_exceeded() => {
                     kernel.halt(Excess::Busy { thread: self.id })
                 }
@@ -141,6 +178,15 @@ impl Thread {
         Ok(stop)
     }
 
+    pub(crate) fn charge(&self, nanos: u64) {
+        self.cpu_nanos.update(|sum| sum + nanos);
+        self.process.cpu_nanos.update(|sum| sum + nanos);
+    }
+
+    pub(crate) fn set_name(&self, name: &[u8]) {
+        self.name.replace(name[..name.len().min(NAME_BYTES_MAX)].to_vec());
+    }
+
     pub(crate) fn report_gap(&self, observer: &Observer, gap: Gap) {
         observer(Observation::Gap(&gap));
         if gap.is_probe && gap.error.is_some() {
@@ -160,17 +206,20 @@ impl Thread {
 
     /// Takes the lowest pending signal of a set.
     pub(crate) fn take_signal(&self, set: u64) -> Option<Signal> {
-        let number = (self.pending_signals() & set).trailing_zeros() as i32 + 1;
-        self.signals.take(number).or_else(|| self.process.signals.take(number))
+        // The thread's own signals come first (`dequeue_signal` in Linux's `kernel/signal.c`).
+        self.signals.take(set).or_else(|| self.process.signals.take(set))
     }
 
-    /// The signal that this thread must act on next. `mask` replaces the thread's own. Ignored signals are dropped.
-    pub(crate) fn due_signal(&self, mask: Option<u64>) -> Option<i32> {
-        while self.pending_signals() != 0 {
+    /// The signal that this thread must act on next. `mask` replaces the thread's own. Ignored signals are dropped, and
+    /// those that stop the process do so.
+    pub(crate) fn due_signal(&self, kernel: &Kernel, mask: Option<u64>) -> Option<i32> {
+        while self.pending_signals() != 0 && !self.process.is_stopped.get() {
             let open = self.pending_signals() & !mask.unwrap_or_else(|| self.tracee.blocked_signals());
             let number = (open != 0).then(|| open.trailing_zeros() as i32 + 1)?;
-            if self.process.action(number).disposition(number) != Disposition::Ignore {
-                return Some(number);
+            match self.process.action(number).disposition(number) {
+                Disposition::Handle | Disposition::Terminate => return Some(number),
+                Disposition::Stop => kernel.stop_process(&self.process, number),
+                Disposition::Ignore => {}
             }
             self.take_signal(bit(number));
         }
@@ -178,8 +227,9 @@ impl Thread {
     }
 
     /// Makes the handler of the due signal run when the thread resumes. Fails if the signal ends the process.
-    pub(crate) fn deliver_signal(&self, mask: Option<u64>) -> Result<(), Exit> {
-        let Some(signal) = self.due_signal(mask).and_then(|number| self.take_signal(bit(number))) else {
+    pub(crate) fn deliver_signal(&self, kernel: &Kernel, mask: Option<u64>) -> Result<(), Exit> {
+        let Some(signal) = self.due_signal(kernel, mask).and_then(|number| self.take_signal(bit(number)))
+        else {
             return Ok(());
         };
         let action = self.process.action(signal.number);

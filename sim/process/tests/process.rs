@@ -7,4 +7,5 @@ mod guards;
 mod lab;
 mod ranges;
 mod table;
+mod tree;
 mod world;

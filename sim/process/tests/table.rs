@@ -34,7 +34,7 @@ os.kill(os.getpid(), signal.SIGCHLD)";
     let trace = trace(&lab, script);
     for line in [
         r#"mkdir("d", 0750) = 0"#,
-        r#"openat(AT_FDCWD, "d/f", O_RDWR|O_CLOEXEC|O_CREAT) = 3"#,
+        r#"openat(AT_FDCWD, "d/f", O_RDWR|O_CLOEXEC|O_CREAT, 0777) = 3"#,
         r#"writev(3, ["one", "two"], 2) = 6"#,
         r#"pread64(3, "etwo", 99, 2) = 4"#,
         "pipe2([4, 5], 0x80000) = 0",
@@ -86,12 +86,12 @@ fn accepted_call_is_checked_and_refused_call_is_not_named() {
     let Some(lab) = Lab::new(1) else { return };
     let script = "
 import errno, os
-for call in (lambda: os.chmod('.', 0), lambda: os.chmod('missing', 0), lambda: os.copy_file_range(0, 1, 1)):
+for call in (lambda: os.posix_fadvise(os.open('.', 0), 0, 0, 0), lambda: os.posix_fadvise(99, 0, 0, 0), os.listxattr):
     try: print(call())
     except OSError as error: print(errno.errorcode[error.errno])";
     let run = lab.run(script);
-    assert_eq!(run.lines, ["None", "ENOENT", "ENOSYS"]);
-    assert!(!run.unsupported.iter().any(|name| name == "copy_file_range"), "{run:?}");
+    assert_eq!(run.lines, ["None", "EBADF", "ENOTSUP"]);
+    assert!(!run.unsupported.iter().any(|name| name == "listxattr"), "{run:?}");
 }
 
 #[test]

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use seedbed_process::Exit;
+use sim::fault::{ClockJump, Fault};
 
 use crate::lab::{Lab, N1, N2};
 
@@ -46,6 +47,55 @@ except OSError as error: print(error.errno, round(time.time() - began))",
     let _cut = lab.world.partition(&vec![vec![N1], vec![N2]]);
     lab.run_for(1000 * SECOND);
     assert_eq!(caller.borrow().lines, ["110 925"]);
+}
+
+#[test]
+fn keep_alive_and_user_timeout_end_a_connection_only_in_a_partition() {
+    const LISTENER: &str = "
+import socket
+listener = socket.create_server(('', 80))
+held = [listener.accept() for _ in range(2)]
+listener.accept()";
+    const CALLER: &str = "
+import socket, time
+time.sleep(1)
+idle, busy = [socket.create_connection(('10.0.0.2', 80)) for _ in range(2)]
+idle.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+for option in socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL, socket.TCP_KEEPCNT: idle.setsockopt(6, option, 3)
+busy.setsockopt(6, socket.TCP_USER_TIMEOUT, 5000)
+start = time.time()
+while time.time() < start + 61: busy.send(b'x'); time.sleep(1)
+for connection in busy, idle:
+    try: connection.recv(1)
+    except OSError as error: print(error.errno, 60 < time.time() - start < 75)";
+    let Some(lab) = Lab::new(1) else { return };
+    lab.start(N2, LISTENER);
+    let caller = lab.start(N1, CALLER);
+    lab.run_for(60 * SECOND);
+    let _cut = lab.world.partition(&vec![vec![N1], vec![N2]]);
+    lab.run_for(60 * SECOND);
+    assert_eq!(caller.borrow().lines, ["110 True", "110 True"]);
+}
+
+#[test]
+fn only_a_wait_for_the_wall_clock_follows_its_jump() {
+    const SCRIPT: &str = "
+import ctypes, struct, threading, time
+def wait(name, clock):
+    start = time.monotonic()
+    until = struct.pack('2q', int(time.clock_gettime(clock)) + 30, 0)
+    ctypes.CDLL(None).clock_nanosleep(clock, 1, until, None)
+    print(name, round(time.monotonic() - start))
+threading.Thread(target=wait, args=['wall', time.CLOCK_REALTIME]).start()
+wait('monotonic', time.CLOCK_MONOTONIC)";
+    for (seconds, expected) in [(20, ["wall 10", "monotonic 30"]), (-3, ["monotonic 30", "wall 33"])] {
+        let Some(lab) = Lab::new(1) else { return };
+        let waiter = lab.start(N1, SCRIPT);
+        lab.run_for(5 * SECOND);
+        let _ = lab.world.inject(&Fault::ClockJump(ClockJump { node: N1, by_ns: seconds * 1_000_000_000 }));
+        lab.run_for(60 * SECOND);
+        assert_eq!(waiter.borrow().lines, expected);
+    }
 }
 
 #[test]
@@ -103,9 +153,10 @@ fn power_loss_on_ext4_exposes_no_zeros_at_the_end_of_an_appended_file() {
 #[test]
 fn unsupported_call_fails_with_enosys_and_is_named() {
     let Some(lab) = Lab::new(1) else { return };
-    let run = lab.run("import os\ntry: os.mkfifo('f')\nexcept OSError as error: print(error.errno)");
+    let run =
+        lab.run("import os\ntry: os.sched_rr_get_interval(0)\nexcept OSError as error: print(error.errno)");
     assert_eq!(run.lines, ["38"]);
-    assert!(run.unsupported.iter().any(|name| name.starts_with("mknod")), "{run:?}");
+    assert!(run.unsupported.iter().any(|name| name == "sched_rr_get_interval"), "{run:?}");
 }
 
 #[test]
@@ -135,9 +186,10 @@ fn guest_lists_its_interfaces_and_their_addresses() {
 import socket, struct
 print(socket.if_nameindex())
 kernel = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
-kernel.send(struct.pack('IHHIIB', 17, 22, 0x301, 1, 0, 0))
+kernel.send(struct.pack('IHHIIB', 17, 22, 0x301, 1, 0, socket.AF_INET))
 addresses = kernel.recv(4096)
-print([socket.inet_ntoa(addresses[at:at + 4]) for at in range(28, len(addresses), 40)])";
+size = struct.unpack_from('I', addresses)[0]
+print([socket.inet_ntoa(addresses[at:at + 4]) for at in (28, size + 28)])";
     let Some(lab) = Lab::new(1) else { return };
     assert_eq!(lab.run(SCRIPT).lines, ["[(1, 'lo'), (2, 'eth0')]", "['127.0.0.1', '10.0.0.1']"]);
 }

@@ -1,7 +1,5 @@
 //! The types of parameters in the [table](super::table). A type decodes its registers, and formats them for a trace.
 
-use std::marker::PhantomData;
-
 use nix::fcntl::OFlag;
 use nix::libc;
 use nix::sys::signal::Signal;
@@ -15,8 +13,6 @@ pub(super) trait Argument {
     type Value;
     /// How many registers it fills.
     const REGISTERS: usize = 1;
-    /// Whether a trace has it.
-    const IS_TRACED: bool = true;
 
     fn decode(registers: &[u64]) -> Self::Value;
 
@@ -127,7 +123,6 @@ number! {
 }
 
 impl Clock {
-    pub(super) const WALL: Self = Self(libc::CLOCK_REALTIME);
     pub(super) const MONOTONIC: Self = Self(libc::CLOCK_MONOTONIC);
 }
 
@@ -156,8 +151,26 @@ number! {
 }
 
 number! {
+    /// The id of a user or a group.
+    Id(u32), |register| Some((register as i32).to_string())
+}
+
+impl Id {
+    pub(super) const UNCHANGED: Self = Self(u32::MAX);
+
+    pub(super) fn given(self) -> Option<u32> {
+        (self != Self::UNCHANGED).then_some(self.0)
+    }
+}
+
+number! {
     /// The family of a socket's addresses.
-    Family(i32), |register| Some(["AF_UNSPEC", "AF_UNIX", "AF_INET"].get(register as usize)?.to_string())
+    Family(i32), |register| match register as i32 {
+        libc::AF_UNIX => Some("AF_UNIX".to_owned()),
+        libc::AF_INET => Some("AF_INET".to_owned()),
+        libc::AF_INET6 => Some("AF_INET6".to_owned()),
+        _ => None,
+    }
 }
 
 number! {
@@ -185,6 +198,11 @@ impl Flags {
     /// Whether any of these bits is set.
     pub(super) fn has(self, bits: i32) -> bool {
         self.0 & bits != 0
+    }
+
+    /// Fails with `EINVAL` if any other bit is set.
+    pub(super) fn allow_only(self, bits: i32) -> nix::Result<Self> {
+        if self.has(!bits) { Err(nix::errno::Errno::EINVAL) } else { Ok(self) }
     }
 
     /// The argument for a call of the real kernel.
@@ -338,7 +356,8 @@ impl Argument for PathAt {
     }
 
     fn show(registers: &[u64], _: &FinishedCall<'_>) -> Option<String> {
-        (Self::decode(registers).folder == Fd::CWD).then(|| "AT_FDCWD".to_owned())
+        let Fd(folder) = Self::decode(registers).folder;
+        Some(if folder == libc::AT_FDCWD { "AT_FDCWD".to_owned() } else { folder.to_string() })
     }
 
     fn show_second(registers: &[u64], call: &FinishedCall<'_>) -> Option<String> {
@@ -361,29 +380,7 @@ impl Argument for Path {
     }
 }
 
-// Replays store hashes of a trace's text. These wrappers let a row change a parameter and keep its text.
-
-/// An `A` that a trace shows as plain numbers.
-pub(super) struct Plain<A>(PhantomData<A>);
-
-impl<A: Argument> Argument for Plain<A> {
-    type Value = A::Value;
-    const REGISTERS: usize = A::REGISTERS;
-
-    fn decode(registers: &[u64]) -> A::Value {
-        A::decode(registers)
-    }
-}
-
-/// An `A` that a trace leaves out.
-pub(super) struct Hidden<A>(PhantomData<A>);
-
-impl<A: Argument> Argument for Hidden<A> {
-    type Value = A::Value;
-    const REGISTERS: usize = A::REGISTERS;
-    const IS_TRACED: bool = false;
-
-    fn decode(registers: &[u64]) -> A::Value {
-        A::decode(registers)
-    }
+format_of! {
+    /// A string with its final zero, which the call reads.
+    Text: Ptr<u8>, |text, call| call.text(text)
 }

@@ -1,29 +1,40 @@
 //! Calls that create, copy, configure and close descriptors.
 
 use std::ops::RangeInclusive;
+use std::rc::Rc;
 
 use nix::errno::Errno;
+use nix::fcntl::{FcntlArg, SealFlag, fcntl};
 use nix::libc;
+use nix::sys::memfd::MFdFlags;
 
 use super::arguments::{Fd, Flags, Variadic};
 use super::terminal::TerminalRequest;
 use super::{Call, Exception, Reply};
-use crate::abi::Ptr;
-use crate::descriptor::{Counter, DESCRIPTORS_MAX, Descriptor, Object};
-use crate::files::{Content, LockOwner, OpenFile};
+use crate::abi::{PAGE_BYTES, Ptr};
+use crate::descriptor::{Counter, Description, Descriptor, Object};
+use crate::files::{Content, Entry, Inode, OpenFile, Storage};
 use crate::gap::Feature;
-use crate::pipe::{CAPACITY, pipe};
+use crate::inotify::Inotify;
+use crate::pipe::Pipe;
+use crate::signal::Signal;
+
+/// The flags that calls such as `pipe2` and `eventfd2` share with `open`.
+pub(super) const CREATION_FLAGS: i32 = libc::O_CLOEXEC | libc::O_NONBLOCK;
+/// The default of `fs.pipe-max-size`.
+const PIPE_BYTES_MAX: u64 = 1 << 20;
+
+// From `include/uapi/asm-generic/fcntl.h` and `include/uapi/linux/fcntl.h`.
+const F_SETOWN_EX: i32 = 15;
+const F_GETOWN_EX: i32 = 16;
+const F_OWNER_PID: i32 = 1;
+const F_OWNER_PGRP: i32 = 2;
+const F_SET_RW_HINT: i32 = 1036;
 
 impl Call<'_> {
     pub(super) fn close(&self, descriptor: Fd) -> Reply {
         let closed = self.thread.process.state.borrow_mut().descriptors.0.remove(&descriptor.0);
-        let closed = closed.ok_or(Errno::EBADF)?;
-        // Closing any descriptor of a file releases all record locks that the process has on it.
-        if let Object::File(OpenFile { content: Content::Volume(file), .. }) = &closed.description.object {
-            file.inode.locks.borrow_mut().unlock(LockOwner::Process(self.thread.process.id), 0..u64::MAX);
-            self.kernel.changes.announce();
-        }
-        closed.close();
+        closed.ok_or(Errno::EBADF)?.close(self.kernel, &self.thread.process);
         Ok(0)
     }
 
@@ -43,6 +54,10 @@ impl Call<'_> {
     }
 
     pub(super) fn close_range(&self, range: RangeInclusive<u32>, flags: Flags) -> Reply {
+        flags.allow_only((libc::CLOSE_RANGE_CLOEXEC | libc::CLOSE_RANGE_UNSHARE) as i32)?;
+        if range.is_empty() {
+            return Err(Errno::EINVAL.into());
+        }
         if !flags.has(libc::CLOSE_RANGE_CLOEXEC as i32) {
             self.close_all(|number, _| range.contains(&(number as u32)));
             return Ok(0);
@@ -53,20 +68,26 @@ impl Call<'_> {
         Ok(0)
     }
 
+    fn is_within_limit(&self, number: i32) -> bool {
+        (0..self.thread.process.limits().descriptors()).contains(&number)
+    }
+
     pub(super) fn duplicate(&self, descriptor: Fd, lowest: i32, closes_on_exec: bool) -> Reply {
-        let description = self.description(descriptor)?;
-        if !(0..DESCRIPTORS_MAX).contains(&lowest) {
+        let description = self.any_description(descriptor)?;
+        if lowest != 0 && !self.is_within_limit(lowest) {
             return Err(Errno::EINVAL.into());
         }
-        Ok(self.thread.process.state.borrow_mut().descriptors.add(lowest, description, closes_on_exec)?
-            as u64)
+        let number = self.free_descriptor(lowest)?;
+        self.thread.process.state.borrow_mut().descriptors.set(number, description, closes_on_exec);
+        Ok(number as u64)
     }
 
     /// `dup3`, or `dup2` without flags.
     pub(super) fn duplicate_onto(&self, descriptor: Fd, target: Fd, flags: Option<Flags>) -> Reply {
-        let description = self.description(descriptor)?;
+        flags.unwrap_or(Flags::NONE).allow_only(libc::O_CLOEXEC)?;
+        let description = self.any_description(descriptor)?;
         let number = target.0;
-        if !(0..DESCRIPTORS_MAX).contains(&number) {
+        if !self.is_within_limit(number) {
             return Err(Errno::EBADF.into());
         }
         if number == descriptor.0 {
@@ -86,10 +107,6 @@ impl Call<'_> {
     }
 
     pub(super) async fn fcntl(&self, descriptor: Fd, command: i32, argument: Variadic) -> Reply {
-        /// A hint at the lifetime of written data (`linux/fcntl.h`).
-        const F_SET_RW_HINT: i32 = 1036;
-        const SETTABLE: i32 = libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT;
-        let description = self.description(descriptor)?;
         match command {
             libc::F_DUPFD => self.duplicate(descriptor, argument.int(), false),
             libc::F_DUPFD_CLOEXEC => self.duplicate(descriptor, argument.int(), true),
@@ -97,37 +114,103 @@ impl Call<'_> {
             libc::F_SETFD => {
                 self.close_on_exec(descriptor, Some(argument.int() & libc::FD_CLOEXEC != 0)).map(|_| 0)
             }
-            libc::F_GETFL => Ok(description.flags.get() as u64),
-            libc::F_SETFL => {
-                if argument.int() & libc::O_ASYNC != 0 {
-                    self.ignores(Feature::SignalDrivenIo);
-                }
-                description.flags.update(|flags| flags & !SETTABLE | argument.int() & SETTABLE);
-                Ok(0)
+            libc::F_GETFL => Ok(self.any_description(descriptor)?.flags.get() as u64),
+            libc::F_GETLK..=libc::F_SETLKW | libc::F_OFD_GETLK..=libc::F_OFD_SETLKW => {
+                self.lock_record(&*self.description(descriptor)?, command, argument.pointer()).await
             }
-            F_SET_RW_HINT => Ok(0),
-            libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ => Ok(CAPACITY as u64),
-            command @ (libc::F_GETLK..=libc::F_SETLKW | libc::F_OFD_GETLK..=libc::F_OFD_SETLKW) => {
-                self.lock_record(&description, command, argument.pointer()).await
-            }
-            _ => Err(Exception::Unsupported(Some("rare commands"))),
+            _ => self.configure(&self.description(descriptor)?, command, argument),
         }
+    }
+
+    /// The commands of `fcntl` that concern the description, or its object.
+    fn configure(&self, description: &Rc<Description>, command: i32, argument: Variadic) -> Reply {
+        const SETTABLE: i32 =
+            libc::O_APPEND | libc::O_NONBLOCK | libc::O_DIRECT | libc::O_ASYNC | libc::O_NOATIME;
+        let owner = &description.owner;
+        match (command, &description.object) {
+            (libc::F_SETFL, _) => self.set_flags(description, SETTABLE, argument.int()),
+            (libc::F_SETOWN, _) => owner.set(argument.int()),
+            (F_SETOWN_EX, _) => {
+                let [kind, id] = self.tracee.load(argument.pointer::<[i32; 2]>())?;
+                owner.set(if kind == F_OWNER_PGRP { id.wrapping_neg() } else { id });
+            }
+            (libc::F_GETOWN, _) => return Ok(owner.get() as u64),
+            (F_GETOWN_EX, _) => {
+                let kind = if owner.get() < 0 { F_OWNER_PGRP } else { F_OWNER_PID };
+                return self.put_required(argument.pointer(), [kind, owner.get().wrapping_abs()]);
+            }
+            // It hints at the lifetime of written data.
+            (F_SET_RW_HINT, _) => {}
+            (libc::F_GETPIPE_SZ, Object::Pipe { end, .. }) => return Ok(end.pipe.capacity.get() as u64),
+            (libc::F_SETPIPE_SZ, Object::Pipe { end, .. }) => {
+                let capacity = u64::from(argument.int() as u32).next_power_of_two().max(PAGE_BYTES);
+                if capacity > PIPE_BYTES_MAX {
+                    return Err(Errno::EPERM.into());
+                }
+                return Ok(end.pipe.resize(capacity as usize).map(|()| capacity)?);
+            }
+            (libc::F_GETPIPE_SZ | libc::F_SETPIPE_SZ, _) => return Err(Errno::EBADF.into()),
+            (libc::F_ADD_SEALS, _) => {
+                return seal(description, FcntlArg::F_ADD_SEALS(SealFlag::from_bits_retain(argument.int())));
+            }
+            (libc::F_GET_SEALS, _) => return seal(description, FcntlArg::F_GET_SEALS),
+            _ => return Err(Exception::Lacks(Feature::FileCommand(command), Errno::EINVAL)),
+        }
+        Ok(0)
+    }
+
+    fn set_flags(&self, description: &Rc<Description>, mask: i32, flags: i32) {
+        description.flags.update(|old| old & !mask | flags & mask);
+        if description.has(libc::O_ASYNC) && !description.is_signalling.replace(true) {
+            self.signal_events(description);
+        }
+    }
+
+    /// Sends SIGIO to the owner of a description after each of its events (open(2), `O_ASYNC`).
+    fn signal_events(&self, description: &Rc<Description>) {
+        let kernel = Rc::clone(self.kernel);
+        let thread = Rc::clone(self.thread);
+        let mut edges = description.edges(&thread);
+        let description = Rc::downgrade(description);
+        drop(program::spawn(async move {
+            let next = || description.upgrade().map(|it| (it.edges(&thread), it));
+            let follow = || {
+                let Some((now, description)) = next() else { return Some(()) };
+                let has_input = description.readiness(&thread) & !(libc::POLLOUT | libc::POLLWRNORM) != 0;
+                if std::mem::replace(&mut edges, now) != now && has_input && description.has(libc::O_ASYNC) {
+                    let owner = description.owner.get();
+                    for process in
+                        kernel.all_processes().iter().filter(|it| it.id == owner || -it.group() == owner)
+                    {
+                        kernel.signal(process, Signal::of_kernel(libc::SIGIO));
+                    }
+                }
+                None
+            };
+            kernel.changes.until(follow).await;
+        }));
     }
 
     pub(super) fn ioctl(&self, descriptor: Fd, request: u32, argument: Variadic) -> Reply {
         let description = self.description(descriptor)?;
+        let switch = |flag| {
+            let is_on = self.tracee.load(argument.pointer::<i32>())? != 0;
+            self.set_flags(&description, flag, if is_on { flag } else { 0 });
+            Ok(0)
+        };
+        let put_count = |count: u64| self.put_required(argument.pointer(), count as u32);
         match (request as libc::Ioctl, &description.object) {
             (libc::FIOCLEX, _) => self.close_on_exec(descriptor, Some(true)).map(|_| 0),
             (libc::FIONCLEX, _) => self.close_on_exec(descriptor, Some(false)).map(|_| 0),
-            (libc::FIONBIO, _) => {
-                let flag =
-                    if self.tracee.load(argument.pointer::<i32>())? == 0 { 0 } else { libc::O_NONBLOCK };
-                description.flags.update(|flags| flags & !libc::O_NONBLOCK | flag);
-                Ok(0)
+            (libc::FIONBIO, _) => switch(libc::O_NONBLOCK),
+            (libc::FIOASYNC, _) => switch(libc::O_ASYNC),
+            (libc::FIONREAD, Object::Pipe { end, .. }) => put_count(end.pipe.available() as u64),
+            (libc::FIONREAD, Object::Inotify(inotify)) => put_count(inotify.available() as u64),
+            (libc::FIONREAD, Object::File(file)) if file.is_regular() => {
+                put_count(file.size().wrapping_sub(file.position.get()))
             }
-            (libc::FIONREAD, Object::Reader(pipe)) => self.put(argument.pointer(), pipe.available() as u32),
-            (libc::FIONREAD, Object::Socket(socket)) => {
-                self.put(argument.pointer(), socket.available() as u32)
+            (_, Object::Socket(socket)) if let Some(reply) = self.socket_ioctl(socket, request, argument) => {
+                reply
             }
             (_, object) if let Some(request) = TerminalRequest::decode(request) => {
                 self.ask_terminal(object, request, argument)
@@ -142,22 +225,47 @@ impl Call<'_> {
         descriptors: Ptr<[i32; 2]>,
         [first, second]: [(Object, i32); 2],
     ) -> Reply {
+        self.free_descriptor(self.free_descriptor(0)? + 1)?;
+        self.put_required(descriptors, [0; 2])?;
         let numbers = [self.install(first.0, first.1)?, self.install(second.0, second.1)?];
         self.put(descriptors, numbers.map(|number| number as i32))
     }
 
-    pub(super) fn pipe(&self, descriptors: Ptr<[i32; 2]>, Flags(flags): Flags) -> Reply {
-        let (reader, writer) = pipe(&self.kernel.changes);
-        self.install_pair(
-            descriptors,
-            [(Object::Reader(reader), flags), (Object::Writer(writer), flags | libc::O_WRONLY)],
-        )
+    pub(super) fn pipe(&self, descriptors: Ptr<[i32; 2]>, flags: Flags) -> Reply {
+        let Flags(flags) = flags.allow_only(CREATION_FLAGS)?;
+        let pipe = Pipe::new(self.kernel.next_inode(), &self.kernel.changes);
+        let end = |access| (Object::Pipe { end: pipe.open(access), entry: None }, flags | access);
+        self.install_pair(descriptors, [libc::O_RDONLY, libc::O_WRONLY].map(end))
     }
 
-    pub(super) fn eventfd(&self, value: u32, Flags(flags): Flags) -> Reply {
+    pub(super) fn eventfd(&self, value: u32, flags: Flags) -> Reply {
+        let is_semaphore = flags.allow_only(CREATION_FLAGS | libc::EFD_SEMAPHORE)?.has(libc::EFD_SEMAPHORE);
         let counter = Counter::default();
         counter.add(value.into());
-        let is_semaphore = flags & libc::EFD_SEMAPHORE != 0;
-        self.install(Object::Event { counter, is_semaphore }, flags & !libc::EFD_SEMAPHORE | libc::O_RDWR)
+        self.install(Object::Event { counter, is_semaphore }, flags.0 & CREATION_FLAGS | libc::O_RDWR)
+    }
+
+    pub(super) fn inotify(&self, flags: Flags) -> Reply {
+        self.install(Object::Inotify(Inotify::new(&self.kernel.changes)), flags.allow_only(CREATION_FLAGS)?.0)
+    }
+
+    pub(super) fn memory_file(&self, name: Ptr<u8>, flags: Flags) -> Reply {
+        let flags = flags.allow_only((libc::MFD_CLOEXEC | libc::MFD_ALLOW_SEALING) as i32)?;
+        let mut label = std::ffi::OsString::from("memfd:");
+        label.push(self.text(name)?);
+        let kernel = self.kernel;
+        let real = kernel.files.anonymous_file(MFdFlags::from_bits_retain(flags.0 as u32))?;
+        let entry = Entry::unnamed(&kernel.files.root(), &label, Inode::anonymous(kernel.next_inode(), real));
+        let file = OpenFile::new(kernel, entry, Content::Regular(Default::default()), true);
+        let closing = if flags.has(libc::MFD_CLOEXEC as i32) { libc::O_CLOEXEC } else { 0 };
+        self.install(Object::File(file), libc::O_RDWR | closing)
+    }
+}
+
+/// The real kernel keeps and enforces the seals of a `memfd`.
+fn seal(description: &Description, command: FcntlArg<'_>) -> Reply {
+    match description.file().map(|file| file.entry.inode.storage()) {
+        Some(Storage::Anonymous(real)) => Ok(fcntl(&*real, command)? as u64),
+        _ => Err(Errno::EINVAL.into()),
     }
 }

@@ -1,14 +1,15 @@
 //! Finds the file of an effect on the disk, and announces it. Time passes before the answer, so a fault can strike first.
 
+use std::path::Path;
+use std::rc::Rc;
+
 use sim::fault::FileCall;
 
 use super::Call;
 use super::arguments::{Fd, PathAt};
 use crate::abi::Span;
-use crate::descriptor::{Description, Object};
-use crate::files::{Content, DATA, normalize};
+use crate::files::{DATA, Entry, Location};
 use crate::observer::Observation;
-use crate::socket::SocketName;
 
 /// A value by which a row names the file of its effect.
 pub(super) trait Target {
@@ -27,23 +28,23 @@ pub(super) struct SocketFile(pub(super) Span);
 
 impl Target for PathAt {
     fn announce(self, call: &Call<'_>, effect: FileCall) {
-        if let Ok(path) = call.path(self) {
-            call.announce_path(effect, &path);
+        if let Ok(at) = call.locate(self) {
+            call.announce_location(effect, &at);
         }
     }
 }
 
 impl Target for Fd {
     fn announce(self, call: &Call<'_>, effect: FileCall) {
-        if let Ok(description) = call.description(self) {
-            call.announce_open_file(effect, &description);
+        if let Some(file) = call.description(self).ok().as_ref().and_then(|description| description.file()) {
+            call.announce_entry(effect, &file.entry);
         }
     }
 }
 
 impl Target for WholeDisk {
     fn announce(self, call: &Call<'_>, effect: FileCall) {
-        call.announce_path(effect, DATA);
+        call.announce_path(effect, DATA.as_ref());
     }
 }
 
@@ -51,17 +52,18 @@ impl Target for Mapped {
     fn announce(self, call: &Call<'_>, effect: FileCall) {
         let Ok(content) = call.memory_content(self.0) else { return };
         for range in content.shared {
-            call.announce_path(effect, &range.mapped.path);
+            call.announce_entry(effect, &range.mapped.entry);
         }
     }
 }
 
 impl Target for SocketFile {
     fn announce(self, call: &Call<'_>, effect: FileCall) {
-        if let Ok(SocketName::Unix(path)) = call.name(self.0)
-            && path.starts_with('/')
+        let caller = call.caller();
+        if let Ok(name) = call.name(self.0)
+            && let Some(Ok(at)) = name.path().map(|path| caller.locate(&caller.working_folder(), path))
         {
-            call.announce_path(effect, &path);
+            call.announce_location(effect, &at);
         }
     }
 }
@@ -71,21 +73,27 @@ impl Call<'_> {
         target.announce(self, effect);
     }
 
-    fn announce_open_file(&self, effect: FileCall, description: &Description) {
-        let Object::File(file) = &description.object else { return };
-        // A sync is the only effect that can succeed on an open folder.
-        let is_folder = matches!(file.content, Content::Directory(_));
-        self.announce_path(if is_folder { FileCall::SyncFolder } else { effect }, &file.path);
+    fn announce_location(&self, effect: FileCall, at: &Location) {
+        if at.folder.inode.is_on_disk() {
+            self.announce_path(effect, &at.folder.path().join(&at.name));
+        }
     }
 
-    pub(super) fn announce_path(&self, effect: FileCall, path: &str) {
-        let path = normalize(path);
-        if std::path::Path::new(&path).starts_with(DATA) {
-            (self.kernel.observer)(Observation::Intends {
-                thread: self.thread.id,
-                call: effect,
-                path: &path,
-            });
+    pub(super) fn announce_entry(&self, effect: FileCall, entry: &Rc<Entry>) {
+        if entry.inode.is_on_disk() {
+            // A sync is the only effect that can succeed on an open folder.
+            self.announce_path(
+                if entry.inode.is_folder() { FileCall::SyncFolder } else { effect },
+                &entry.path(),
+            );
         }
+    }
+
+    fn announce_path(&self, call: FileCall, path: &Path) {
+        (self.kernel.observer)(Observation::Intends {
+            thread: self.thread.id,
+            call,
+            path: &path.to_string_lossy(),
+        });
     }
 }

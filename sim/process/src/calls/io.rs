@@ -1,7 +1,5 @@
 //! `read` and `write`, for every kind of descriptor.
 
-use std::os::unix::fs::FileExt;
-
 use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::errno::Errno;
 use nix::libc;
@@ -11,14 +9,14 @@ use sim::fault::FileCall;
 use super::arguments::{Array, Fd, Flags, Slot};
 use super::{Call, Exception, Patience, Reply};
 use crate::abi::Span;
-use crate::descriptor::{Counter, Object};
-use crate::files::{Content, OpenFile, host_errno};
+use crate::descriptor::{COUNTER_MAX, Counter, Description, Object, TimerFile};
+use crate::files::{OpenFile, WritePosition};
 use crate::observer::Observation;
 use crate::signal::Signal;
 use crate::thread::CALL_NANOS;
 
-/// The most bytes that one call moves. A longer one is short, as it is on Linux above 2 GiB.
-const TRANSFER_BYTES_MAX: u64 = 64 << 20;
+/// The size of the disk's sectors. Under `O_DIRECT`, each offset, length and address must be a multiple (open(2)).
+pub(super) const DIRECT_ALIGNMENT: u64 = 512;
 /// `IOV_MAX`.
 const VECTORS_MAX: u64 = 1024;
 
@@ -37,12 +35,38 @@ struct SignalFdRecord {
     overruns: u32,
     trap: u32,
     status: i32,
-    rest: [u8; 84],
+    int: i32,
+    pointer: u64,
+    rest: [u8; 72],
 }
 const _: () = assert!(size_of::<SignalFdRecord>() == size_of::<libc::signalfd_siginfo>());
 
-pub(super) fn total_len(vectors: &[Span]) -> usize {
-    vectors.iter().fold(0_u64, |sum, vector| sum.saturating_add(vector.len)).min(TRANSFER_BYTES_MAX) as usize
+/// The flags of `open` for which those of `pwritev2` stand (readv(2)).
+pub(super) fn flags_of_transfer(flags: Flags) -> nix::Result<Flags> {
+    if flags.has(!(libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_APPEND | libc::RWF_HIPRI | libc::RWF_NOWAIT))
+    {
+        return Err(Errno::EOPNOTSUPP);
+    }
+    let pairs = [
+        (libc::RWF_DSYNC, libc::O_DSYNC),
+        (libc::RWF_SYNC, libc::O_SYNC),
+        (libc::RWF_APPEND, libc::O_APPEND),
+        (libc::RWF_NOWAIT, libc::O_NONBLOCK),
+    ];
+    Ok(Flags(pairs.into_iter().filter(|(own, _)| flags.has(*own)).fold(0, |all, (_, of_open)| all | of_open)))
+}
+
+/// The sync that follows each write of a file with these flags.
+pub(super) fn sync_scope(flags: Flags) -> Option<SyncScope> {
+    let scope = if flags.has(libc::O_SYNC & !libc::O_DSYNC) { SyncScope::All } else { SyncScope::Data };
+    flags.has(libc::O_DSYNC).then_some(scope)
+}
+
+pub(super) fn require_alignment(description: &Description, offset: u64, buffers: &[Span]) -> nix::Result<()> {
+    let is_direct = description.has(libc::O_DIRECT) && description.file().is_some_and(OpenFile::is_regular);
+    let used = buffers.iter().filter(|buffer| buffer.len > 0);
+    let bits = used.fold(0, |bits, buffer| bits | offset | buffer.address | buffer.len);
+    if is_direct && !bits.is_multiple_of(DIRECT_ALIGNMENT) { Err(Errno::EINVAL) } else { Ok(()) }
 }
 
 impl Call<'_> {
@@ -57,7 +81,7 @@ impl Call<'_> {
     pub(super) fn gather(&self, vectors: &[Span]) -> nix::Result<Vec<u8>> {
         self.kernel.busy.borrow_mut().note_transfer();
         let mut bytes = Vec::new();
-        let total = total_len(vectors);
+        let total = Span::total_len(vectors);
         for Span { address, len } in vectors {
             bytes.append(&mut self.tracee.read(*address, (*len as usize).min(total - bytes.len()))?);
         }
@@ -67,111 +91,98 @@ impl Call<'_> {
     /// Spreads bytes over the buffers, and returns their number.
     pub(super) fn scatter(&self, vectors: &[Span], bytes: &[u8]) -> Reply {
         self.kernel.busy.borrow_mut().note_transfer();
-        let mut rest = bytes;
-        for Span { address, len } in vectors {
-            let part = rest.split_off(..rest.len().min(*len as usize)).unwrap_or_default();
-            if !part.is_empty() {
-                self.write_memory(*address, part)?;
-            }
-        }
-        Ok(bytes.len() as u64)
+        Ok(Span::spread(vectors, bytes, |address, part| self.write_memory(address, part))?)
     }
 
     pub(super) async fn read(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>) -> Reply {
+        self.read_as(descriptor, vectors, offset, Flags::NONE).await
+    }
+
+    /// Reads as if the file were opened with further flags.
+    pub(super) async fn read_as(
+        &self,
+        descriptor: Fd,
+        vectors: &[Span],
+        offset: Option<u64>,
+        added: Flags,
+    ) -> Reply {
         let description = self.description(descriptor)?;
-        let len = total_len(vectors);
-        let patience = Patience::of(!description.has(libc::O_NONBLOCK));
+        let len = Span::total_len(vectors);
+        let patience = Patience::of(!description.has(libc::O_NONBLOCK) && !added.has(libc::O_NONBLOCK));
         let bytes = match &description.object {
-            _ if description.flags.get() & libc::O_ACCMODE == libc::O_WRONLY => {
-                return Err(Errno::EBADF.into());
-            }
+            _ if offset.is_some() && description.file().is_none() => return Err(Errno::ESPIPE.into()),
+            _ if !description.may_read() => return Err(Errno::EBADF.into()),
             Object::File(file) => {
-                let bytes = self.read_file(file, offset.unwrap_or(file.position.get()), len).await?;
-                file.position
-                    .update(|position| position + if offset.is_none() { bytes.len() as u64 } else { 0 });
+                let start = offset.unwrap_or(file.position.get());
+                // A read at the end needs no device, so a loop of direct reads can end after a short one.
+                if start < file.size() {
+                    require_alignment(&description, start, vectors)?;
+                }
+                let bytes = file.read(self.kernel, start, len).await?;
+                if offset.is_none() {
+                    file.position.set(start + bytes.len() as u64);
+                }
                 bytes
             }
-            _ if offset.is_some() => return Err(Errno::ESPIPE.into()),
-            Object::Reader(pipe) => self.blocking(patience, || pipe.read(len, false)).await?,
+            Object::Pipe { end, .. } => self.blocking(patience, || end.pipe.read(len, false)).await?,
+            Object::Socket(_) if len == 0 => return Ok(0),
             Object::Socket(_) => {
-                return self.receive_from(descriptor, vectors, Flags::NONE, Slot::NULL).await;
+                return self.receive_from(descriptor, vectors, waiting_flag(added), Slot::NULL).await;
             }
             Object::Event { counter, is_semaphore } if len >= 8 => {
-                self.blocking(patience, || take(counter, *is_semaphore)).await?
+                let bytes = self.blocking(patience, || take(counter, *is_semaphore)).await?;
+                self.kernel.changes.announce();
+                bytes
             }
-            Object::Timer(timer) if len >= 8 => {
-                self.blocking(patience, || take(&timer.expirations, false)).await?
+            Object::Timer(timer) if len >= 8 => self.blocking(patience, || take_expirations(timer)).await?,
+            Object::Signals(set) if len >= size_of::<SignalFdRecord>() => {
+                let next = || self.thread.take_signal(set.get());
+                let first = self.blocking(patience, || next().ok_or(Errno::EAGAIN)).await?;
+                let signals = [first].into_iter().chain(std::iter::from_fn(next));
+                signals.take(len / size_of::<SignalFdRecord>()).flat_map(signal_record).collect()
             }
-            Object::Signals(set) if len >= size_of::<SignalFdRecord>() => signal_record(
-                self.blocking(patience, || self.thread.take_signal(set.get()).ok_or(Errno::EAGAIN)).await?,
-            ),
+            Object::Inotify(inotify) => self.blocking(patience, || inotify.read(len)).await?,
             _ => return Err(Errno::EINVAL.into()),
         };
         self.scatter(vectors, &bytes)
-    }
-
-    async fn read_file(&self, file: &OpenFile, offset: u64, len: usize) -> nix::Result<Vec<u8>> {
-        Ok(match &file.content {
-            _ if (offset as i64) < 0 => return Err(Errno::EINVAL),
-            Content::Volume(file) => file.read(offset, len).await?,
-            Content::Host(file) => {
-                let mut bytes = vec![0; len];
-                let read = file.read_at(&mut bytes, offset).map_err(host_errno)?;
-                bytes.truncate(read);
-                bytes
-            }
-            Content::Text(text) => text.iter().skip(offset as usize).take(len).copied().collect(),
-            Content::Directory(_) => return Err(Errno::EISDIR),
-            Content::Null => Vec::new(),
-            Content::Zero => vec![0; len],
-            Content::Random => {
-                let mut bytes = vec![0; len];
-                self.kernel.fill_random(&mut bytes);
-                bytes
-            }
-        })
     }
 
     pub(super) async fn write(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>) -> Reply {
         self.write_as(descriptor, vectors, offset, Flags::NONE).await
     }
 
-    /// `pwritev2`. Each of its flags stands for one of `open`, and the offset -1 for the file's position (readv(2)).
-    pub(super) async fn write_with_flags(
+    /// Writes as if the file were opened with further flags.
+    pub(super) async fn write_as(
         &self,
         descriptor: Fd,
         vectors: &[Span],
-        offset: u64,
-        flags: Flags,
+        offset: Option<u64>,
+        added: Flags,
     ) -> Reply {
-        if flags.has(!(libc::RWF_DSYNC | libc::RWF_SYNC | libc::RWF_APPEND | libc::RWF_HIPRI)) {
-            return Err(Exception::Unsupported(Some("rare flags")));
-        }
-        let flag = |own, of_open| if flags.has(own) { of_open } else { 0 };
-        let added = flag(libc::RWF_DSYNC, libc::O_DSYNC)
-            | flag(libc::RWF_SYNC, libc::O_SYNC)
-            | flag(libc::RWF_APPEND, libc::O_APPEND);
-        self.write_as(descriptor, vectors, (offset != u64::MAX).then_some(offset), Flags(added)).await
-    }
-
-    /// Writes as if the file were opened with further flags.
-    async fn write_as(&self, descriptor: Fd, vectors: &[Span], offset: Option<u64>, added: Flags) -> Reply {
         let description = self.description(descriptor)?;
+        let flags = Flags(description.flags.get() | added.0);
+        let patience = Patience::of(!flags.has(libc::O_NONBLOCK));
         match &description.object {
-            _ if description.flags.get() & libc::O_ACCMODE == libc::O_RDONLY => Err(Errno::EBADF.into()),
+            _ if offset.is_some() && description.file().is_none() => Err(Errno::ESPIPE.into()),
+            _ if !description.may_write() => Err(Errno::EBADF.into()),
             Object::File(file) => {
-                let flags = Flags(description.flags.get() | added.0);
+                let start = if flags.has(libc::O_APPEND) {
+                    file.size()
+                } else {
+                    offset.unwrap_or(file.position.get())
+                };
+                require_alignment(&description, start, vectors)?;
                 self.write_file(flags, file, self.gather(vectors)?, offset).await
             }
-            _ if offset.is_some() => Err(Errno::ESPIPE.into()),
-            Object::Writer(pipe) => {
-                let bytes = self.gather(vectors)?;
-                let patience = Patience::of(!description.has(libc::O_NONBLOCK));
-                self.write_stream(&bytes, patience, true, &|rest| pipe.write(rest)).await
+            Object::Pipe { end, .. } => {
+                self.write_stream(&self.gather(vectors)?, patience, true, &|rest| end.pipe.write(rest)).await
             }
-            Object::Socket(_) => self.send_to(descriptor, vectors, Flags::NONE, Span::NULL).await,
+            Object::Socket(_) => self.send_to(descriptor, vectors, waiting_flag(added), Span::NULL).await,
             Object::Event { counter, .. } => {
-                counter.add(u64::from_le_bytes(*self.gather(vectors)?.first_chunk().ok_or(Errno::EINVAL)?));
+                let amount = u64::from_le_bytes(*self.gather(vectors)?.first_chunk().ok_or(Errno::EINVAL)?);
+                let room = COUNTER_MAX.checked_sub(amount).ok_or(Errno::EINVAL)?;
+                let add = || (counter.value.get() <= room).then(|| counter.add(amount)).ok_or(Errno::EAGAIN);
+                self.blocking(patience, add).await?;
                 self.kernel.changes.announce();
                 Ok(8)
             }
@@ -179,34 +190,37 @@ impl Call<'_> {
         }
     }
 
-    async fn write_file(&self, flags: Flags, file: &OpenFile, bytes: Vec<u8>, offset: Option<u64>) -> Reply {
-        let len = bytes.len() as u64;
-        let Content::Volume(on_volume) = &file.content else { return Ok(len) };
-        if len == 0 {
-            return Ok(0);
+    pub(super) async fn write_file(
+        &self,
+        flags: Flags,
+        file: &OpenFile,
+        bytes: Vec<u8>,
+        offset: Option<u64>,
+    ) -> Reply {
+        if offset.is_some_and(|offset| (offset as i64) < 0) {
+            return Err(Errno::EINVAL.into());
         }
-        if file.is_sdk_file() {
+        if file.is_sdk_file && !bytes.is_empty() {
             (self.kernel.observer)(Observation::SdkOutput { process: self.thread.process.id, bytes: &bytes });
         }
-        // On Linux, `O_APPEND` wins over the offset of `pwrite`.
-        let choose =
-            |size| if flags.has(libc::O_APPEND) { size } else { offset.unwrap_or(file.position.get()) };
         self.kernel.settle_space();
-        let written = on_volume.write(choose, bytes, self.kernel.wall()).await?;
+        let position = offset.map_or(WritePosition::Current, WritePosition::At);
+        let size_max = self.thread.process.limits().file_bytes();
+        let written =
+            match file.write(self.kernel, position, flags.has(libc::O_APPEND), bytes, size_max).await {
+                Err(Errno::EFBIG) if size_max != libc::RLIM_INFINITY => Err(self.exceed_file_size()),
+                written => written,
+            }?;
+        let len = written.end - written.start;
         self.kernel.count_work(len);
-        if offset.is_none() {
-            file.position.set(written.end);
-        }
-        if flags.has(libc::O_DSYNC) {
+        if let Some((stored, scope)) = file.stored().zip(sync_scope(flags)).filter(|_| len > 0) {
             // A fault that waits for a sync strikes between the two halves of the call.
-            self.announce_path(FileCall::Sync, &file.path);
+            self.announce_entry(FileCall::Sync, &file.entry);
             self.kernel.delay(CALL_NANOS).await;
             // Only the written range is synced (`generic_write_sync` in `include/linux/fs.h`).
-            let scope =
-                if flags.has(libc::O_SYNC & !libc::O_DSYNC) { SyncScope::All } else { SyncScope::Data };
-            self.sync_range(on_volume, written.clone(), scope).await?;
+            self.kernel.sync_range(stored, written, scope).await?;
         }
-        Ok(written.end - written.start)
+        Ok(len)
     }
 
     /// Writes to a pipe or a connection. A blocking write ends only with its last byte, an error or a signal.
@@ -244,6 +258,25 @@ fn take(counter: &Counter, only_one: bool) -> nix::Result<Vec<u8>> {
     if taken == 0 { Err(Errno::EAGAIN) } else { Ok(taken.to_le_bytes().to_vec()) }
 }
 
-fn signal_record(Signal { number, code, sender, status }: Signal) -> Vec<u8> {
-    bytes_of(&SignalFdRecord { number, code, sender, status, ..SignalFdRecord::zeroed() }).to_vec()
+fn take_expirations(timer: &TimerFile) -> nix::Result<Vec<u8>> {
+    let Some(jumps) = timer.unreported_jumps() else { return take(&timer.expirations, false) };
+    timer.known_jumps.set(Some(jumps));
+    Err(Errno::ECANCELED)
+}
+
+/// The flag of `send` and `recv` for the `O_NONBLOCK` of one call.
+fn waiting_flag(added: Flags) -> Flags {
+    Flags(if added.has(libc::O_NONBLOCK) { libc::MSG_DONTWAIT } else { 0 })
+}
+
+/// See `signalfd_copyinfo` in `fs/signalfd.c`.
+fn signal_record(Signal { number, code, sender, user, value }: Signal) -> Vec<u8> {
+    let common = SignalFdRecord { number, code, ..SignalFdRecord::zeroed() };
+    let with_value = SignalFdRecord { int: value as i32, pointer: value, ..common };
+    let record = match (number, code) {
+        (_, libc::SI_TIMER) => SignalFdRecord { timer: sender as u32, overruns: user, ..with_value },
+        (libc::SIGCHLD, 1..) => SignalFdRecord { sender, user, status: value as i32, ..common },
+        _ => SignalFdRecord { sender, user, ..with_value },
+    };
+    bytes_of(&record).to_vec()
 }

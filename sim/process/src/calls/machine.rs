@@ -1,17 +1,16 @@
-//! Calls that describe the machine. The answers are fixed, so that no run depends on the host.
+//! Calls that describe the machine, and the use of its resources. No answer depends on the host.
 
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
-use super::arguments::Mode;
-use super::io::total_len;
-use super::{Call, Exception, Reply};
-use crate::abi::{Limit, Ptr, SECOND, Span};
-use crate::descriptor::DESCRIPTORS_MAX;
+use super::arguments::{Flags, Pid};
+use super::{Call, Reply};
+use crate::abi::{Limit, Ptr, SECOND, Span, TimeStruct as _, Timeval};
+use crate::clock::TICK_NANOS;
 use crate::gap::Feature;
-use crate::limits::MEMORY_BYTES;
-use crate::trace::USER_ID;
+use crate::kernel::RELEASE;
+use crate::procfs::RESIDENT_BYTES;
 
 /// A string that zeros fill up.
 type SystemName = [u8; 65];
@@ -49,21 +48,44 @@ pub(super) struct SysInfo {
     end_padding: [u8; 4],
 }
 
+/// `struct rusage` of `include/uapi/linux/resource.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct Usage {
+    user_time: Timeval,
+    system_time: Timeval,
+    resident_kibibytes_max: u64,
+    counts: [u64; 13],
+}
+const _: () = assert!(size_of::<Usage>() == size_of::<libc::rusage>());
+
+impl Usage {
+    pub(super) fn of(cpu_nanos: u64) -> Self {
+        Self {
+            user_time: Timeval::from_nanos(cpu_nanos),
+            resident_kibibytes_max: RESIDENT_BYTES >> 10,
+            ..Self::zeroed()
+        }
+    }
+}
+
+/// `struct tms` of `include/uapi/linux/times.h`, in ticks.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct Times {
+    user: u64,
+    system: u64,
+    children_user: u64,
+    children_system: u64,
+}
+
 impl Call<'_> {
-    pub(super) fn umask(&self, mask: Mode) -> Reply {
-        Ok(std::mem::replace(&mut self.thread.process.state.borrow_mut().umask, u64::from(mask.0 & 0o777)))
-    }
-
-    pub(super) fn put_user_ids(&self, ids: [Ptr<u32>; 3]) -> Reply {
-        ids.into_iter().try_fold(0, |_, id| self.put(id, USER_ID as u32))
-    }
-
     pub(super) fn uname(&self, result: Ptr<SystemNames>) -> Reply {
         let name = |text: &str| std::array::from_fn(|index| text.as_bytes().get(index).copied().unwrap_or(0));
         let names = SystemNames {
             system: name("Linux"),
-            node: name(&self.kernel.files.host_names.of(&self.kernel.node)),
-            release: name("6.1.0"),
+            node: name(&self.kernel.files.base.host_names.of(&self.kernel.node)),
+            release: name(RELEASE),
             version: name("#1"),
             machine: name("x86_64"),
             domain: name("(none)"),
@@ -74,62 +96,54 @@ impl Call<'_> {
     pub(super) fn sysinfo(&self, result: Ptr<SysInfo>) -> Reply {
         let facts = SysInfo {
             uptime_seconds: self.kernel.now() / SECOND,
-            total_ram: MEMORY_BYTES,
-            free_ram: MEMORY_BYTES / 2,
-            processes: 1,
+            total_ram: self.kernel.memory_bytes.get(),
+            free_ram: self.kernel.memory_bytes.get() / 2,
+            processes: self.kernel.threads.borrow().len() as u16,
             unit_bytes: 1,
             ..SysInfo::zeroed()
         };
         self.put(result, facts)
     }
 
-    /// Returns ticks of 10 ms.
-    pub(super) fn times(&self, usage: Ptr<libc::tms>) -> Reply {
-        self.put_zeros(usage).map(|_| self.kernel.now() / 10_000_000)
+    pub(super) fn times(&self, result: Ptr<Times>) -> Reply {
+        let user = self.thread.process.cpu_nanos.get() / TICK_NANOS;
+        let children_user = self.thread.process.children_cpu_nanos.get() / TICK_NANOS;
+        self.put(result, Times { user, children_user, ..Times::zeroed() })
+            .map(|_| self.kernel.now() / TICK_NANOS)
     }
 
-    /// The machine has one core. Runtimes then start the fewest threads, and never spin.
-    pub(super) fn affinity(&self, set: Ptr<u64>) -> Reply {
-        self.put(set, 1).map(|_| 8)
+    pub(super) fn usage(&self, who: i32, result: Ptr<Usage>) -> Reply {
+        let nanos = match who {
+            libc::RUSAGE_SELF => &self.thread.process.cpu_nanos,
+            libc::RUSAGE_CHILDREN => &self.thread.process.children_cpu_nanos,
+            libc::RUSAGE_THREAD => &self.thread.cpu_nanos,
+            _ => return Err(Errno::EINVAL.into()),
+        };
+        self.put_required(result, Usage::of(nanos.get()))
     }
 
-    pub(super) fn random(&self, buffer: Span) -> Reply {
-        let mut bytes = vec![0; total_len(&[buffer])];
+    pub(super) fn random(&self, buffer: Span, flags: Flags) -> Reply {
+        flags.allow_only((libc::GRND_NONBLOCK | libc::GRND_RANDOM | libc::GRND_INSECURE) as i32)?;
+        let mut bytes = vec![0; Span::total_len(&[buffer])];
         self.kernel.fill_random(&mut bytes);
         self.scatter(&[buffer], &bytes)
     }
 
-    pub(super) fn limit(&self, resource: u32, new: Ptr<Limit>, old: Ptr<Limit>) -> Reply {
-        let limits = &mut self.thread.process.state.borrow_mut().limits;
-        let usual = match resource as _ {
-            libc::RLIMIT_STACK => 8 << 20,
-            libc::RLIMIT_NOFILE => DESCRIPTORS_MAX as u64,
-            libc::RLIMIT_CORE => 0,
-            _ => libc::RLIM_INFINITY,
-        };
-        let before = limits.get(&resource).copied().unwrap_or(Limit { soft: usual, hard: usual });
+    pub(super) fn limit(&self, id: Pid, resource: u32, new: Ptr<Limit>, old: Ptr<Limit>) -> Reply {
+        let thread = self.named_thread(id)?;
+        let before = thread.process.limits().get(resource)?;
         if !new.is_null() {
             let limit = self.tracee.load(new)?;
-            if limit.soft > limit.hard {
-                return Err(Errno::EINVAL.into());
+            thread.process.state.borrow_mut().limits.set(resource, limit)?;
+            match resource as _ {
+                // The real kernel keeps the memory.
+                libc::RLIMIT_AS | libc::RLIMIT_DATA | libc::RLIMIT_STACK => {
+                    self.tracee.set_limit(&thread.tracee, resource, limit.soft)?;
+                }
+                libc::RLIMIT_CPU if limit.soft != libc::RLIM_INFINITY => self.ignores(Feature::CpuLimit),
+                _ => {}
             }
-            if limit.hard > before.hard {
-                return Err(Errno::EPERM.into());
-            }
-            limits.insert(resource, limit);
         }
         self.put(old, before)
-    }
-
-    pub(super) fn prctl(&self, option: i32) -> Reply {
-        match option {
-            libc::PR_SET_NAME | libc::PR_GET_NAME => Err(Exception::Native),
-            libc::PR_SET_PDEATHSIG => {
-                self.ignores(Feature::ProcessOption(option));
-                Ok(0)
-            }
-            libc::PR_SET_TIMERSLACK | libc::PR_SET_DUMPABLE => Ok(0),
-            _ => Err(Exception::Lacks(Feature::ProcessOption(option), Errno::EINVAL)),
-        }
     }
 }

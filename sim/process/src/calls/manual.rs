@@ -48,7 +48,7 @@ These are the calls that an [unmodified program](binaries.md) can make. Any othe
 
 ## Emulated
 
-Seedbed answers these from the simulated machine. Some lack features: see [What a program sees](binaries.md#what-a-program-sees).
+Seedbed answers these from the simulated machine. A test compares each with the real kernel. [The Linux of commands](linux.md) lists what they lack.
 
 | Subject | Calls |
 |---|---|
@@ -61,14 +61,14 @@ The real kernel runs these. They take no simulated time, and no trace shows them
 
 ## Accepted without effect
 
-These succeed and change nothing. Those on files first check the path or the descriptor.
+These succeed and change nothing. Those on files first check the descriptor.
 
 | Reason | Calls |
 |---|---|
 {accepted}
 ## Refused
 
-These always fail. The summary lists them as [not offered](binaries.md#what-a-program-sees).
+These always fail. The summary lists them as [not offered](linux.md#gaps).
 
 | Error | Reason | Calls |
 |---|---|---|
@@ -76,10 +76,10 @@ These always fail. The summary lists them as [not offered](binaries.md#what-a-pr
 ## Effects on the disk
 
 A fault can [wait for a call](faults.md#before-a-system-call) on the node's disk. The sync of a folder counts as `sync-folder`.
-A write with `O_SYNC`, `O_DSYNC`, `RWF_SYNC` or `RWF_DSYNC` is a `write` and then a `sync`.
+A write with `O_SYNC`, `O_DSYNC`, `RWF_SYNC` or `RWF_DSYNC` is a `write` and then a `sync`. So is such a request of `io_submit`.
 
-| `before` | Waits for | Misses |
-|---|---|---|
+| `before` | Waits for |
+|---|---|
 {effects}"
     )
 }
@@ -116,18 +116,11 @@ fn list(select: impl Fn(&Row) -> Option<NeededFlag>) -> String {
 }
 
 fn effect_line(wanted: FileCall) -> Option<String> {
-    let [announced, silent] = [true, false].map(|announces| {
-        list(|row| {
-            row.marks.iter().find_map(|mark| match *mark {
-                Mark::Disk { effect, is_announced, flag }
-                    if effect == wanted && is_announced == announces =>
-                {
-                    Some(flag)
-                }
-                _ => None,
-            })
+    let calls = list(|row| {
+        row.marks.iter().find_map(|mark| match *mark {
+            Mark::Disk { effect, flag } if effect == wanted => Some(flag),
+            _ => None,
         })
     });
-    let has_calls = !announced.is_empty() || !silent.is_empty();
-    has_calls.then(|| format!("| `{}` | {announced} | {silent} |\n", wanted.name()))
+    (!calls.is_empty()).then(|| format!("| `{}` | {calls} |\n", wanted.name()))
 }

@@ -1,4 +1,4 @@
-//! Mappings of files, and shared memory. Anonymous mappings never stop a guest.
+//! Mappings of files. Anonymous mappings never stop a guest.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -11,12 +11,12 @@ use syscalls::Sysno;
 use super::arguments::{Fd, Flags};
 use super::{Call, Exception, Reply};
 use crate::abi::{PAGE_BYTES, Ptr, Span};
-use crate::descriptor::Object;
-use crate::files::{Content, OpenFile};
+use crate::files::Content;
 use crate::mappings::MappedFile;
+use crate::procfs::Device;
 
 /// The descriptor -1.
-const NO_FILE: u64 = u64::MAX;
+pub(super) const NO_FILE: u64 = u64::MAX;
 
 /// A range of a file that is mapped as shared.
 pub(super) struct SharedRange {
@@ -40,35 +40,33 @@ impl Call<'_> {
         offset: u64,
     ) -> Reply {
         let description = self.description(descriptor)?;
-        let Object::File(OpenFile { content, path, .. }) = &description.object else {
-            return Err(Errno::ENODEV.into());
-        };
+        let file = description.file().ok_or(Errno::ENODEV)?;
+        // The descriptor decides whether `mprotect` may allow stores later.
+        let is_shared = flags.has(libc::MAP_SHARED) && description.may_write();
         let stores = flags.has(libc::MAP_SHARED) && protection.has(libc::PROT_WRITE);
-        let access = description.flags.get() & libc::O_ACCMODE;
-        if access == libc::O_WRONLY || stores && access != libc::O_RDWR {
+        if !description.may_read() || stores && !is_shared {
             return Err(Errno::EACCES.into());
         }
+        // The disk is no persistent memory (mmap(2)).
+        if flags.has(libc::MAP_SYNC) {
+            return Err(Errno::EOPNOTSUPP.into());
+        }
+        if matches!(file.content, Content::Device(Device::Zero)) {
+            return self.map_anonymous(range, protection, flags);
+        }
         let arguments = [range.address, range.len, protection.register(), flags.register(), NO_FILE, offset];
-        let file = match content {
-            Content::Volume(file) => file,
-            Content::Host(file) => return Ok(self.tracee.map(file, false, arguments)?),
-            Content::Zero => return self.map_anonymous(range, protection, flags),
-            _ => return Err(Errno::ENODEV.into()),
+        let Some(stored) = file.stored() else {
+            return Ok(self.tracee.map(&*file.real(self.kernel)?, is_shared, arguments)?);
         };
-        let mirror = file.ensure_mirror().await?;
-        // The descriptor decides whether `mprotect` may allow stores later.
-        let is_shared = flags.has(libc::MAP_SHARED) && access == libc::O_RDWR;
-        let map = || {
-            let start = self.tracee.map(&mirror.memory, is_shared, arguments);
-            self.kernel.add_mapping(MappedFile {
-                path: path.clone(),
-                file: file.without_locks(),
-                mirror,
-                is_shared,
-            });
-            start
-        };
-        Ok(self.kernel.mappings.remap(self.thread, map)?)
+        stored.load().await?;
+        self.kernel.limit_mirrors();
+        let mapped = MappedFile::new(&file.entry, stored, is_shared)?;
+        let mirror = Rc::clone(&mapped.mirror);
+        self.kernel.add_mapping(mapped);
+        Ok(self
+            .kernel
+            .mappings
+            .remap(self.thread, || self.tracee.map(&mirror.memory, is_shared, arguments))?)
     }
 
     pub(super) fn mprotect(&self, range: Span, protection: Flags) -> Reply {
@@ -86,7 +84,7 @@ impl Call<'_> {
         Ok(self.kernel.mappings.remap(self.thread, || self.tracee.call(number, arguments))?)
     }
 
-    fn map_anonymous(&self, range: Span, protection: Flags, flags: Flags) -> Reply {
+    pub(super) fn map_anonymous(&self, range: Span, protection: Flags, flags: Flags) -> Reply {
         let flags = Flags(flags.0 | libc::MAP_ANONYMOUS);
         let arguments = [range.address, range.len, protection.register(), flags.register(), NO_FILE, 0];
         Ok(self.tracee.call(Sysno::mmap, arguments)?)
@@ -101,7 +99,7 @@ impl Call<'_> {
         let content = self.memory_content(range)?;
         if flags.has(libc::MS_SYNC) {
             for SharedRange { mapped, bytes } in content.shared {
-                self.sync_range(&mapped.file, bytes, SyncScope::Data).await?;
+                self.kernel.sync_range(&mapped.file, bytes, SyncScope::Data).await?;
             }
         }
         if content.unmapped_bytes == 0 { Ok(0) } else { Err(Errno::ENOMEM.into()) }
@@ -136,25 +134,4 @@ impl Call<'_> {
         }
         Ok(content)
     }
-
-    /// A segment has no key, so only `fork` shares it. That is enough for PostgreSQL's interlock.
-    pub(super) fn create_segment(&self, len: u64, flags: Flags) -> Reply {
-        if !flags.has(libc::IPC_CREAT) {
-            return Err(Errno::ENOENT.into());
-        }
-        let mut segments = self.kernel.segments.borrow_mut();
-        segments.push(len);
-        Ok(segments.len() as u64 - 1)
-    }
-
-    pub(super) fn attach_segment(&self, id: u32) -> Reply {
-        let len = *self.kernel.segments.borrow().get(id as usize).ok_or(Errno::EINVAL)?;
-        let protection = Flags(libc::PROT_READ | libc::PROT_WRITE);
-        self.map_anonymous(Span { address: 0, len }, protection, Flags(libc::MAP_SHARED))
-    }
-}
-
-/// Fails unless a command of `shmctl` removes its segment.
-pub(super) fn check_removal(command: i32) -> Reply {
-    if command == libc::IPC_RMID { Ok(0) } else { Err(Errno::EINVAL.into()) }
 }

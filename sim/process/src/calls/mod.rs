@@ -1,30 +1,44 @@
 //! System calls: what all their families share. `table.rs` lists them.
 
+mod aio;
 mod arguments;
+mod attributes;
 mod descriptors;
 mod disk;
+mod exec;
 mod file_io;
 mod filter;
 mod futex;
 mod io;
+mod ipc;
+mod locks;
 mod machine;
 #[cfg(test)]
 mod manual;
 mod memory;
+mod messages;
 mod paths;
 mod poll;
 mod processes;
 mod row;
+mod scheduling;
 mod signals;
+mod socket_names;
+mod socket_options;
 mod sockets;
+mod status;
 mod strace;
 mod table;
 mod terminal;
 mod time;
+mod timers;
+mod transfers;
+mod users;
+mod waits;
 
 use std::cell::{Cell, RefCell};
-use std::future::{Future, poll_fn};
-use std::pin::pin;
+use std::ffi::OsString;
+use std::future::poll_fn;
 use std::rc::Rc;
 use std::task::Poll;
 
@@ -35,24 +49,27 @@ use syscalls::Sysno;
 
 use self::arguments::Fd;
 pub(crate) use self::filter::FILTER;
-pub(crate) use self::futex::FutexQueue;
 use self::row::{Mark, Status};
 pub(crate) use self::strace::name as call_name;
 use crate::abi::Ptr;
-use crate::descriptor::{DESCRIPTORS_MAX, Description, Object};
+use crate::clock::{Countdown, Deadline};
+use crate::descriptor::{Description, Object};
+use crate::files::Caller;
 use crate::gap::{Feature, Gap};
 use crate::kernel::Kernel;
 use crate::observer::Observation;
 use crate::pipe::unless_blocked;
 use crate::signal::SignalSet;
 use crate::thread::{CALL_NANOS, Thread, WAKE_NANOS};
-use crate::trace::Tracee;
+use crate::trace::{FIRST_READ_NANOS, Tracee};
 
 /// Why a call has no plain result.
 enum Exception {
     Error(Errno),
     /// A signal interrupted it. It is repeated if the handler asks for that.
     Restart,
+    /// A signal interrupted it, and it is repeated in any case.
+    Repeat,
     /// We do not implement it. If only some arguments are affected, the text describes them.
     Unsupported(Option<&'static str>),
     /// The table refuses it with this error.
@@ -80,6 +97,11 @@ enum Patience {
 }
 
 impl Patience {
+    /// That of a call on a description, unless the call has flags of its own.
+    fn on(description: &Description) -> Self {
+        Self::of(!description.has(libc::O_NONBLOCK))
+    }
+
     fn of(blocks: bool) -> Self {
         if blocks { Self::Endless } else { Self::None }
     }
@@ -93,7 +115,7 @@ struct Call<'a> {
     /// The signal mask that holds during this call alone, and its address.
     mask: Cell<Option<(SignalSet, Ptr<SignalSet>)>>,
     /// The strings that it has read, by their addresses. A trace needs them after `execve` has replaced the memory.
-    texts: RefCell<Vec<(u64, String)>>,
+    texts: RefCell<Vec<(u64, OsString)>>,
     /// See [`Thread::empty_polls`]. Only another such poll passes the count on.
     empty_polls: u32,
 }
@@ -128,7 +150,12 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
     if !is_idle {
         thread.naps.set(0);
     }
-    kernel.delay(CALL_NANOS).await;
+    if !marks.contains(&Mark::ReadsClock) {
+        thread.read_nanos.set(FIRST_READ_NANOS);
+    }
+    let nanos = kernel.draw(CALL_NANOS);
+    thread.charge(nanos);
+    kernel.sleep_until(kernel.now() + nanos).await;
     let reply = match known {
         Some(known) => kernel.brake.watch(!is_idle, table::dispatch(&call, known, &arguments)).await,
         None => Err(Exception::Unsupported(None)),
@@ -140,6 +167,7 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
             (Some(call.lacks(Feature::HostDescriptors, Errno::EMFILE)), false)
         }
         Err(Exception::Error(errno)) => (Some(Err(errno)), false),
+        Err(Exception::Repeat) => (None, true),
         Err(Exception::Restart) if call.handler_restarts() => (None, true),
         Err(Exception::Restart) => (Some(Err(Errno::EINTR)), false),
         Err(Exception::Native) => (None, false),
@@ -152,8 +180,8 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
             (Some(Err(Errno::ENOSYS)), false)
         }
     };
-    if matches!(result, Some(Err(Errno::EIO | Errno::ENOSPC))) {
-        (kernel.observer)(Observation::DiskError);
+    if let Some(result) = result {
+        kernel.note_result(result);
     }
     let register = result.map(to_register);
     let digested = register.filter(|_| !marks.contains(&Mark::Undigested));
@@ -209,8 +237,18 @@ impl Call<'_> {
         self.thread.report_gap(&self.kernel.observer, Gap::new(feature, None));
     }
 
+    fn caller(&self) -> Caller<'_> {
+        Caller { kernel: self.kernel, thread: Some(self.thread) }
+    }
+
+    /// The lowest free descriptor from a number on.
+    fn free_descriptor(&self, lowest: i32) -> nix::Result<i32> {
+        let state = self.thread.process.state.borrow();
+        state.descriptors.free_number(lowest..state.limits.descriptors())
+    }
+
     fn has_free_descriptor(&self) -> bool {
-        self.thread.process.state.borrow().descriptors.0.len() < DESCRIPTORS_MAX as usize
+        self.free_descriptor(0).is_ok()
     }
 
     fn write_memory(&self, address: u64, bytes: &[u8]) -> nix::Result<()> {
@@ -218,14 +256,30 @@ impl Call<'_> {
         self.tracee.write(address, bytes)
     }
 
-    fn description(&self, descriptor: Fd) -> Result<Rc<Description>, Exception> {
+    /// Also finds a descriptor of `O_PATH`, which only names its file.
+    fn any_description(&self, descriptor: Fd) -> Result<Rc<Description>, Exception> {
         Ok(Rc::clone(&self.thread.process.state.borrow_mut().descriptors.get(descriptor.0)?.description))
+    }
+
+    fn description(&self, descriptor: Fd) -> Result<Rc<Description>, Exception> {
+        Ok(Some(self.any_description(descriptor)?).filter(|it| !it.has(libc::O_PATH)).ok_or(Errno::EBADF)?)
+    }
+
+    /// Gives a description the lowest free descriptor.
+    fn add_descriptor(&self, description: Rc<Description>, closes_on_exec: bool) -> Reply {
+        let number = self.free_descriptor(0)?;
+        self.thread.process.state.borrow_mut().descriptors.set(number, description, closes_on_exec);
+        Ok(number as u64)
     }
 
     /// Gives an object the lowest free descriptor. `flags` are those of `open`.
     fn install(&self, object: Object, flags: i32) -> Reply {
-        let descriptors = &mut self.thread.process.state.borrow_mut().descriptors;
-        Ok(descriptors.add(0, Description::new(object, flags), flags & libc::O_CLOEXEC != 0)? as u64)
+        self.add_descriptor(Description::new(self.kernel, object, flags), flags & libc::O_CLOEXEC != 0)
+    }
+
+    /// Writes a result for which the guest must give room.
+    fn put_required<T: Pod>(&self, pointer: Ptr<T>, value: T) -> Reply {
+        if pointer.is_null() { Err(Errno::EFAULT.into()) } else { self.put(pointer, value) }
     }
 
     /// Writes a result, unless the guest passed a null pointer for it.
@@ -254,7 +308,7 @@ impl Call<'_> {
         deadline: Option<u64>,
         mut ready: impl FnMut() -> Option<T>,
     ) -> Result<Option<T>, Exception> {
-        self.wait_alone(deadline, |waker| {
+        self.wait_alone(deadline.map(Deadline::Monotonic), |waker| {
             ready().or_else(|| {
                 self.kernel.changes.subscribe(waker);
                 None
@@ -266,26 +320,34 @@ impl Call<'_> {
     /// Like [`Call::wait`], but only [`Thread::wake`] and the waker repeat the test.
     async fn wait_alone<T>(
         &self,
-        deadline: Option<u64>,
+        deadline: Option<Deadline>,
         mut ready: impl FnMut(&std::task::Waker) -> Option<T>,
     ) -> Result<Option<T>, Exception> {
-        let mut timer = pin!(deadline.map(|deadline| self.kernel.sleep_until(deadline)));
+        let mut countdown = Countdown::default();
         let mut has_slept = false;
+        let is_stopped = || self.thread.process.is_stopped.get();
         let value = poll_fn(|context| {
-            if let Some(value) = ready(context.waker()) {
+            // A stopped process must take no data and no connection from others.
+            if !is_stopped()
+                && let Some(value) = ready(context.waker())
+            {
                 return Poll::Ready(Ok(Some(value)));
             }
-            if self.thread.due_signal(self.mask.get().map(|(mask, _)| mask)).is_some() {
+            if self.thread.due_signal(self.kernel, self.mask.get().map(|(mask, _)| mask)).is_some() {
                 return Poll::Ready(Err(Exception::Restart));
             }
-            let is_over = deadline.is_some_and(|deadline| deadline <= self.kernel.now());
-            if is_over || timer.as_mut().as_pin_mut().is_some_and(|timer| timer.poll(context).is_ready()) {
+            if !is_stopped()
+                && deadline.is_some_and(|deadline| countdown.is_over(self.kernel, deadline, context))
+            {
                 return Poll::Ready(Ok(None));
             }
             has_slept = true;
+            self.thread.is_waiting.set(true);
             Poll::Pending
         })
-        .await?;
+        .await;
+        self.thread.is_waiting.set(false);
+        let value = value?;
         if has_slept && value.is_some() {
             self.kernel.delay(WAKE_NANOS).await;
         }

@@ -1,275 +1,203 @@
-//! Calls that take a path.
+//! Calls that open, create, rename and remove names.
 
-use std::os::unix::ffi::OsStrExt;
+use std::ffi::OsString;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::Path;
+use std::rc::Rc;
 
-use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
+use sim::FileKind;
 
 use super::arguments::{Fd, Flags, Mode, PathAt};
 use super::{Call, Exception, Reply};
-use crate::abi::{Ptr, Span, TimeStruct as _, Timespec};
+use crate::abi::{Ptr, Span};
 use crate::descriptor::Object;
-use crate::files::{Content, Metadata, OpenFile, Place, Volume, normalize};
-use crate::gap::Feature;
+use crate::files::{Entry, Location, Storage};
+use crate::procfs::KernelFile;
 
-const BLOCK_BYTES: u64 = 4096;
-
-/// `struct stat` of `arch/x86/include/uapi/asm/stat.h`.
-#[derive(Clone, Copy, Pod, Zeroable)]
-#[repr(C)]
-pub(super) struct Stat {
-    device: u64,
-    inode: u64,
-    links: u64,
-    mode: u32,
-    user: u32,
-    group: u32,
-    padding: u32,
-    represented_device: u64,
-    size: u64,
-    block_bytes: u64,
-    /// In units of 512 bytes.
-    blocks: u64,
-    accessed: Timespec,
-    modified: Timespec,
-    changed: Timespec,
-    unused: [u64; 3],
-}
-const _: () = assert!(size_of::<Stat>() == size_of::<libc::stat>());
-
-/// `struct statfs` of `include/uapi/asm-generic/statfs.h`.
-#[derive(Clone, Copy, Pod, Zeroable)]
-#[repr(C)]
-pub(super) struct StatFs {
-    magic: u64,
-    block_bytes: u64,
-    blocks: u64,
-    free_blocks: u64,
-    available_blocks: u64,
-    inodes: u64,
-    free_inodes: u64,
-    id: [i32; 2],
-    name_bytes_max: u64,
-    fragment_bytes: u64,
-    flags: u64,
-    unused: [u64; 4],
-}
-const _: () = assert!(size_of::<StatFs>() == size_of::<libc::statfs>());
+/// The kernel's `O_LARGEFILE`, which it sets on each file of a program of 64 bits. The C library's is 0.
+const LARGE_FILE: i32 = 0o100_000;
 
 impl Call<'_> {
-    /// Reads a string with its final zero. It must be UTF-8.
-    fn text(&self, Ptr { address, .. }: Ptr<u8>) -> nix::Result<String> {
+    /// Reads a string with its final zero.
+    pub(super) fn text(&self, Ptr { address, .. }: Ptr<u8>) -> nix::Result<OsString> {
         let mut bytes = self.tracee.read_some(address, libc::PATH_MAX as usize);
+        let is_cut = bytes.len() == libc::PATH_MAX as usize;
         let end = bytes.iter().position(|byte| *byte == 0);
-        bytes.truncate(end.ok_or(if bytes.len() == libc::PATH_MAX as usize {
-            Errno::ENAMETOOLONG
-        } else {
-            Errno::EFAULT
-        })?);
-        let text = String::from_utf8(bytes).map_err(|_| Errno::EILSEQ)?;
+        bytes.truncate(end.ok_or(if is_cut { Errno::ENAMETOOLONG } else { Errno::EFAULT })?);
+        let text = OsString::from_vec(bytes);
         self.texts.borrow_mut().push((address, text.clone()));
         Ok(text)
     }
 
-    /// The path of the folder behind a descriptor.
-    pub(super) fn directory(&self, descriptor: Fd) -> Result<String, Exception> {
+    /// The entry behind a descriptor, or the working folder.
+    pub(super) fn entry_of(&self, descriptor: Fd) -> Result<Rc<Entry>, Exception> {
         if descriptor == Fd::CWD {
-            return Ok(self.thread.process.state.borrow().directory.clone());
+            return Ok(self.caller().working_folder());
         }
-        match &self.description(descriptor)?.object {
-            Object::File(OpenFile { path, content: Content::Directory(_), .. }) => Ok(path.clone()),
-            _ => Err(Errno::ENOTDIR.into()),
-        }
+        Ok(Entry::of_description(&self.any_description(descriptor)?))
     }
 
-    pub(super) fn absolute(&self, directory: Fd, path: String) -> Result<String, Exception> {
-        let path = match path.chars().next() {
-            None => return Err(Errno::ENOENT.into()),
-            Some('/') => path,
-            Some(_) => format!("{}/{path}", self.directory(directory)?),
-        };
-        if path.len() >= libc::PATH_MAX as usize {
-            return Err(Errno::ENAMETOOLONG.into());
-        }
-        Ok(path)
-    }
-
-    pub(super) fn path(&self, path: PathAt) -> Result<String, Exception> {
-        self.absolute(path.folder, self.text(path.text)?)
-    }
-
-    pub(super) async fn open(&self, path: PathAt, Flags(flags): Flags) -> Reply {
-        let path = self.path(path)?;
-        if let Some(standard) =
-            ["/dev/stdin", "/dev/stdout", "/dev/stderr"].iter().position(|name| *name == path)
-        {
-            return self.duplicate(Fd(standard as i32), 0, flags & libc::O_CLOEXEC != 0);
-        }
-        if flags & libc::O_TMPFILE == libc::O_TMPFILE {
-            return Err(Exception::Lacks(Feature::UnnamedFile, Errno::EOPNOTSUPP));
-        }
-        self.install(Object::File(self.kernel.files.open(path, flags, self.thread).await?), flags)
-    }
-
-    pub(super) async fn stat(&self, path: PathAt, status: Ptr<Stat>, flags: Flags) -> Reply {
+    /// Where a path begins, and its text. An absolute path ignores its descriptor.
+    fn start_of(&self, path: PathAt) -> Result<(Rc<Entry>, OsString), Exception> {
         let text = self.text(path.text)?;
+        let is_absolute = text.as_bytes().starts_with(b"/");
+        Ok((self.entry_of(if is_absolute { Fd::CWD } else { path.folder })?, text))
+    }
+
+    pub(super) fn locate(&self, path: PathAt) -> Result<Location, Exception> {
+        let (start, text) = self.start_of(path)?;
+        Ok(self.caller().locate(&start, &text)?)
+    }
+
+    /// `flags` may have `AT_SYMLINK_NOFOLLOW` and `AT_EMPTY_PATH`.
+    pub(super) fn resolve(&self, path: PathAt, flags: Flags) -> Result<Rc<Entry>, Exception> {
+        let (start, text) = self.start_of(path)?;
         if text.is_empty() && flags.has(libc::AT_EMPTY_PATH) {
-            return self.fstat(path.folder, status).await;
+            return Ok(start);
         }
-        let path = self.absolute(path.folder, text)?;
-        let follows_link = !flags.has(libc::AT_SYMLINK_NOFOLLOW);
-        self.put_stat(status, self.kernel.files.metadata(&path, follows_link, self.thread).await?)
+        Ok(self.caller().resolve(&start, &text, !flags.has(libc::AT_SYMLINK_NOFOLLOW))?)
     }
 
-    pub(super) async fn fstat(&self, descriptor: Fd, status: Ptr<Stat>) -> Reply {
-        let metadata = match &self.description(descriptor)?.object {
-            Object::File(file) => self.kernel.files.metadata_of(file, self.thread).await?,
-            Object::Writer(pipe) if pipe.is_terminal() => {
-                Metadata::made_up(libc::S_IFCHR | 0o620, "terminal")
-            }
-            Object::Reader(_) | Object::Writer(_) => {
-                Metadata::made_up(libc::S_IFIFO | 0o600, &descriptor.0.to_string())
-            }
-            Object::Socket(_) => Metadata::made_up(libc::S_IFSOCK | 0o777, &descriptor.0.to_string()),
-            _ => Metadata::made_up(0o600, ""),
+    /// Like [`Call::resolve`], for a call that has no other flags.
+    pub(super) fn resolve_strictly(&self, path: PathAt, flags: Flags) -> Result<Rc<Entry>, Exception> {
+        self.resolve(path, flags.allow_only(libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH)?)
+    }
+
+    pub(super) async fn open(&self, path: PathAt, flags: Flags, mode: Mode) -> Reply {
+        const WITH_PATH: i32 = libc::O_PATH | libc::O_DIRECTORY | libc::O_NOFOLLOW | libc::O_CLOEXEC;
+        let is_path = flags.has(libc::O_PATH);
+        let flags = if is_path { flags.0 & WITH_PATH } else { flags.0 | LARGE_FILE };
+        let (start, text) = self.start_of(path)?;
+        self.free_descriptor(0)?;
+        let opening = self.caller().entry_to_open(&start, &text, flags, mode.0)?;
+        let object = match opening.entry.inode.storage() {
+            _ if is_path => Object::File(self.caller().open(opening, flags).await?),
+            Storage::Kernel(KernelFile::Object(description)) => match &description.object {
+                Object::Pipe { end, .. } => {
+                    Object::Pipe { end: end.pipe.open(flags & libc::O_ACCMODE), entry: None }
+                }
+                _ => return Err(Errno::ENXIO.into()),
+            },
+            _ if opening.entry.inode.format == libc::S_IFIFO => self.open_fifo(opening.entry, flags).await?,
+            _ => Object::File(self.caller().open(opening, flags).await?),
         };
-        self.put_stat(status, metadata)
+        self.install(object, flags)
     }
 
-    fn put_stat(&self, status: Ptr<Stat>, metadata: Metadata) -> Reply {
-        let Metadata { device, inode, mode, owner, size, allocated, modified } = metadata;
-        let modified = Timespec::from_nanos(modified);
-        let stat = Stat {
-            device,
-            inode,
-            links: 1,
-            mode,
-            user: owner as u32,
-            group: owner as u32,
-            size,
-            block_bytes: BLOCK_BYTES,
-            blocks: allocated.div_ceil(512),
-            accessed: modified,
-            modified,
-            changed: modified,
-            ..Stat::zeroed()
-        };
-        self.put(status, stat)
-    }
-
-    pub(super) fn statfs(&self, path: PathAt, status: Ptr<StatFs>) -> Reply {
-        self.put_statfs(status, self.kernel.files.is_on_disk(&self.path(path)?))
-    }
-
-    /// Every path claims to lie on an ext4 of 64 GiB. It is half full, unless a fault leaves the node's disk less space.
-    pub(super) fn put_statfs(&self, status: Ptr<StatFs>, is_on_disk: bool) -> Reply {
-        const BLOCKS: u64 = 1 << 24;
-        self.kernel.settle_space();
-        let space_left = self.kernel.files.disk().space_left().filter(|_| is_on_disk);
-        let free_blocks = (space_left.unwrap_or(u64::MAX) / BLOCK_BYTES).min(BLOCKS / 2);
-        let ext4 = StatFs {
-            magic: libc::EXT4_SUPER_MAGIC as u64,
-            block_bytes: BLOCK_BYTES,
-            blocks: BLOCKS,
-            free_blocks,
-            available_blocks: free_blocks,
-            inodes: 1 << 20,
-            free_inodes: 1 << 19,
-            name_bytes_max: 255,
-            fragment_bytes: BLOCK_BYTES,
-            ..StatFs::zeroed()
-        };
-        self.put(status, ext4)
-    }
-
-    pub(super) async fn access(&self, path: PathAt, wanted: Mode) -> Reply {
-        let path = self.path(path)?;
-        let wanted = wanted.0 & 7;
-        let metadata = self.kernel.files.metadata(&path, true, self.thread).await?;
-        match self.kernel.files.place(&path) {
-            Place::Host(_) if wanted & libc::W_OK as u32 != 0 => Err(Errno::EROFS.into()),
-            _ if metadata.mode >> 6 & wanted != wanted => Err(Errno::EACCES.into()),
-            _ => Ok(0),
+    /// An end waits until the other has been opened (fifo(7)).
+    async fn open_fifo(&self, entry: Rc<Entry>, flags: i32) -> Result<Object, Exception> {
+        let access = flags & libc::O_ACCMODE;
+        let blocks = flags & libc::O_NONBLOCK == 0;
+        let pipe = entry.inode.fifo.pipe(entry.inode.number, &self.kernel.changes);
+        let (earlier, has_partner) = pipe.partners(access);
+        if access == libc::O_WRONLY && !blocks && !has_partner {
+            return Err(Errno::ENXIO.into());
         }
+        let end = pipe.open(access);
+        if access != libc::O_RDWR && blocks && !has_partner {
+            self.wait(None, || (pipe.partners(access).0 > earlier).then_some(())).await?;
+        }
+        Ok(Object::Pipe { end, entry: Some(entry) })
     }
 
-    pub(super) async fn read_link(&self, path: PathAt, buffer: Span) -> Reply {
-        let target = self.kernel.files.read_link(&self.path(path)?, self.thread).await?;
+    pub(super) fn create(&self, path: PathAt, kind: FileKind, mode: Mode) -> Reply {
+        self.caller().create(&self.locate(path)?, kind, mode.0)?;
+        Ok(0)
+    }
+
+    pub(super) fn make_node(&self, path: PathAt, mode: Mode) -> Reply {
+        let kind = match mode.0 & libc::S_IFMT {
+            0 | libc::S_IFREG => FileKind::Regular,
+            libc::S_IFIFO => FileKind::Fifo,
+            libc::S_IFSOCK => FileKind::Socket,
+            libc::S_IFCHR | libc::S_IFBLK | libc::S_IFDIR => return Err(Errno::EPERM.into()),
+            _ => return Err(Errno::EINVAL.into()),
+        };
+        self.create(path, kind, mode)
+    }
+
+    pub(super) fn make_link(&self, target: Ptr<u8>, path: PathAt) -> Reply {
+        let target = self.text(target)?;
+        if target.is_empty() {
+            return Err(Errno::ENOENT.into());
+        }
+        self.create(path, FileKind::Link(Path::new(&target).into()), Mode(0))
+    }
+
+    pub(super) fn read_link(&self, path: PathAt, buffer: Span) -> Reply {
+        let room = usize::try_from(buffer.len as i32).ok().filter(|room| *room > 0).ok_or(Errno::EINVAL)?;
+        let entry = self.resolve(path, Flags(libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH))?;
+        let is_path_empty = self.text(path.text)?.is_empty();
+        let target =
+            entry.link_target().map_err(|errno| if is_path_empty { Errno::ENOENT } else { errno })?;
         let target = target.as_os_str().as_bytes();
-        self.scatter(&[buffer], &target[..target.len().min(buffer.len as usize)])
+        self.scatter(&[buffer], &target[..target.len().min(room)])
     }
 
-    pub(super) async fn make_directory(&self, path: PathAt) -> Reply {
-        let path = self.path(path)?;
-        let files = &self.kernel.files;
-        // `mkdir -p` passes through folders of the host, and expects this error there.
-        if files.metadata(&path, false, self.thread).await.is_ok() {
-            return Err(Errno::EEXIST.into());
+    pub(super) fn remove(&self, path: PathAt, flags: Flags) -> Reply {
+        let expects_folder = flags.allow_only(libc::AT_REMOVEDIR)?.has(libc::AT_REMOVEDIR);
+        self.caller().remove(&self.locate(path)?, expects_folder)?;
+        Ok(0)
+    }
+
+    pub(super) fn rename(&self, from: PathAt, to: PathAt, flags: Flags) -> Reply {
+        let flags = flags.0 as u32;
+        if !matches!(flags, 0 | libc::RENAME_NOREPLACE | libc::RENAME_EXCHANGE) {
+            return Err(Errno::EINVAL.into());
         }
-        let (volume, within) = files.writable(&path)?;
-        Ok(volume.make_directory(&within).await.map(|()| 0)?)
+        self.caller().rename(&self.locate(from)?, &self.locate(to)?, flags)?;
+        Ok(0)
     }
 
-    pub(super) async fn remove(&self, path: PathAt, flags: Flags) -> Reply {
-        let path = self.path(path)?;
-        let (volume, within) = self.kernel.files.writable(&path)?;
-        Ok(volume.remove(&within, flags.has(libc::AT_REMOVEDIR)).await.map(|()| 0)?)
-    }
-
-    /// The one volume of two paths, and both within it.
-    fn on_one_volume<'a>(&'a self, paths: &'a [String; 2]) -> nix::Result<(&'a Volume, [String; 2])> {
-        let (volume, from) = self.kernel.files.writable(&paths[0])?;
-        let (other, to) = self.kernel.files.writable(&paths[1])?;
-        if std::ptr::eq(volume, other) { Ok((volume, [from, to])) } else { Err(Errno::EXDEV) }
-    }
-
-    pub(super) async fn rename(&self, from: PathAt, to: PathAt, flags: Flags) -> Reply {
-        if flags.has(!libc::RENAME_NOREPLACE as i32) {
-            return Err(Exception::Unsupported(Some("exchange of names")));
-        }
-        let paths = [self.path(from)?, self.path(to)?];
-        let (volume, [from, to]) = self.on_one_volume(&paths)?;
-        Ok(volume.rename(&from, &to, flags == Flags::NONE).await.map(|()| 0)?)
-    }
-
-    pub(super) async fn link(&self, from: PathAt, to: PathAt) -> Reply {
-        let paths = [self.path(from)?, self.path(to)?];
-        let (volume, [from, to]) = self.on_one_volume(&paths)?;
-        Ok(volume.link(&from, &to).await.map(|()| 0)?)
-    }
-
-    pub(super) async fn truncate(&self, path: PathAt, len: u64) -> Reply {
-        let file = self.kernel.files.open(self.path(path)?, libc::O_WRONLY, self.thread).await?;
-        let Content::Volume(file) = file.content else { return Err(Errno::EINVAL.into()) };
-        Ok(file.resize(len).await.map(|()| 0)?)
-    }
-
-    /// Fails unless the file exists and lies on a volume.
-    pub(super) async fn check_writable(&self, path: PathAt) -> Reply {
-        // `futimens` passes a descriptor without a path.
-        if path.text.is_null() {
-            return self.description(path.folder).map(|_| 0);
-        }
-        let path = self.path(path)?;
-        self.kernel.files.metadata(&path, true, self.thread).await?;
-        Ok(self.kernel.files.writable(&path).map(|_| 0)?)
+    pub(super) fn link(&self, from: PathAt, to: PathAt, flags: Flags) -> Reply {
+        let follows =
+            flags.allow_only(libc::AT_SYMLINK_FOLLOW | libc::AT_EMPTY_PATH)?.has(libc::AT_SYMLINK_FOLLOW);
+        let entry =
+            self.resolve(from, Flags(flags.0 | if follows { 0 } else { libc::AT_SYMLINK_NOFOLLOW }))?;
+        self.caller().link(&entry, &self.locate(to)?)?;
+        Ok(0)
     }
 
     pub(super) fn current_directory(&self, buffer: Span) -> Reply {
-        let path = self.directory(Fd::CWD)? + "\0";
-        if path.len() as u64 > buffer.len {
-            Err(Errno::ERANGE.into())
-        } else {
-            self.scatter(&[buffer], path.as_bytes())
+        let folder = self.caller().working_folder();
+        let path = [folder.path().as_os_str().as_bytes(), &[0]].concat();
+        match path.len() as u64 {
+            _ if folder.is_removed() => Err(Errno::ENOENT.into()),
+            len if len > buffer.len => Err(Errno::ERANGE.into()),
+            _ => self.scatter(&[buffer], &path),
         }
     }
 
-    pub(super) async fn change_directory(&self, path: String) -> Reply {
-        if !self.kernel.files.metadata(&path, true, self.thread).await?.is_directory() {
+    pub(super) fn change_directory(&self, folder: Rc<Entry>) -> Reply {
+        self.caller().require_search(&folder)?;
+        self.thread.process.state.borrow_mut().directory = folder;
+        Ok(0)
+    }
+
+    pub(super) fn add_watch(&self, descriptor: Fd, path: PathAt, Flags(mask): Flags) -> Reply {
+        let mask = mask as u32;
+        let description = self.description(descriptor)?;
+        let (Object::Inotify(inotify), 1..) = (&description.object, mask) else {
+            return Err(Errno::EINVAL.into());
+        };
+        let entry = self.resolve(
+            path,
+            Flags(if mask & libc::IN_DONT_FOLLOW == 0 { 0 } else { libc::AT_SYMLINK_NOFOLLOW }),
+        )?;
+        if mask & libc::IN_ONLYDIR != 0 && !entry.inode.is_folder() {
             return Err(Errno::ENOTDIR.into());
         }
-        self.thread.process.state.borrow_mut().directory = normalize(&path);
+        entry.inode.require(&self.caller().credentials(), libc::R_OK)?;
+        Ok(inotify.watch(&entry.inode, mask)? as u64)
+    }
+
+    pub(super) fn remove_watch(&self, descriptor: Fd, watch: i32) -> Reply {
+        let Object::Inotify(inotify) = &self.description(descriptor)?.object else {
+            return Err(Errno::EINVAL.into());
+        };
+        inotify.unwatch(watch)?;
         Ok(0)
     }
 }

@@ -6,8 +6,8 @@ use nix::libc;
 
 use super::arguments::{Array, Fd, Flags};
 use super::{Call, Exception, Reply, never_restart};
-use crate::abi::Ptr;
-use crate::descriptor::{DESCRIPTORS_MAX, Object};
+use crate::abi::{Ptr, TimeStruct};
+use crate::descriptor::Object;
 use crate::epoll::{Epoll, EpollEvent};
 
 /// After this many empty polls in a row, a thread counts as busy waiting.
@@ -45,7 +45,7 @@ impl Call<'_> {
     }
 
     pub(super) fn epoll_create(&self, flags: Flags) -> Reply {
-        self.install(Object::Epoll(Epoll::default()), flags.0 | libc::O_RDWR)
+        self.install(Object::Epoll(Epoll::default()), flags.allow_only(libc::O_CLOEXEC)?.0 | libc::O_RDWR)
     }
 
     pub(super) fn epoll_ctl(
@@ -91,10 +91,10 @@ impl Call<'_> {
     }
 
     pub(super) async fn poll(&self, list: Array<PollFd>, deadline: Option<u64>) -> Reply {
-        if list.count > DESCRIPTORS_MAX as u64 {
+        if list.count as u32 > self.thread.process.limits().descriptors() as u32 {
             return Err(Errno::EINVAL.into());
         }
-        let mut entries = self.tracee.load_all(list.first, list.count as usize)?;
+        let mut entries = self.tracee.load_all(list.first, list.count as u32 as usize)?;
         let test = || {
             let mut ready = 0;
             for entry in &mut entries {
@@ -109,11 +109,29 @@ impl Call<'_> {
         self.put_all(list.first, &entries).map(|_| ready.unwrap_or(0))
     }
 
-    /// `sets` holds the addresses of the sets for reading, writing and exceptions.
-    pub(super) async fn select(&self, count: i32, sets: [Ptr<u8>; 3], deadline: Option<u64>) -> Reply {
+    /// `sets` holds the addresses of the sets for reading, writing and exceptions. Linux leaves the remaining time in the
+    /// timeout (select(2)).
+    pub(super) async fn select(
+        &self,
+        count: i32,
+        sets: [Ptr<u8>; 3],
+        timeout: Ptr<impl TimeStruct>,
+    ) -> Reply {
+        let deadline = self.after(timeout)?;
+        let selected = self.select_until(count, sets, deadline).await;
+        // A timeout in read-only memory is no error.
+        let _ = self.put_time(timeout, deadline.unwrap_or(0).saturating_sub(self.kernel.now()));
+        selected
+    }
+
+    async fn select_until(&self, count: i32, sets: [Ptr<u8>; 3], deadline: Option<u64>) -> Reply {
         const EVENTS: [i16; 3] =
             [libc::POLLIN | libc::POLLHUP | libc::POLLERR, libc::POLLOUT | libc::POLLERR, libc::POLLPRI];
-        let count = usize::try_from(count.min(DESCRIPTORS_MAX)).map_err(|_| Errno::EINVAL)?;
+        // Linux looks no further than its table of descriptors, which has at least this size.
+        let highest =
+            self.thread.process.state.borrow().descriptors.0.keys().next_back().copied().unwrap_or(0);
+        let count = usize::try_from(count.min(libc::FD_SETSIZE.max(highest as usize + 1) as i32))
+            .map_err(|_| Errno::EINVAL)?;
         let len = count.div_ceil(64) * 8;
         let mut wanted = Vec::new();
         for (set, address) in sets.into_iter().enumerate().filter(|(_, address)| !address.is_null()) {

@@ -1,22 +1,27 @@
-//! Calls that create, replace, end and await threads and processes.
+//! Calls that create, group and end threads and processes.
 
 use std::future::pending;
 use std::rc::Rc;
 
-use bytemuck::Zeroable as _;
 use nix::errno::Errno;
 use nix::libc;
 
-use super::arguments::{Flags, PathAt, Pid, Selector};
-use super::futex::FutexKey;
-use super::{Call, Exception, Patience, Reply};
-use crate::abi::{Ptr, SignalRecord};
-use crate::files::Place;
-use crate::gap::Feature;
+use super::arguments::{Flags, Pid, Selector};
+use super::{Call, Exception, Reply};
+use crate::abi::Ptr;
+use crate::descriptor::Object;
 use crate::limits::{Excess, THREADS_MAX};
 use crate::process::{Exit, Process};
-use crate::signal::Signal;
+use crate::signal::SIGNAL_MAX;
 use crate::thread::Thread;
+
+const NAMESPACES: i32 = libc::CLONE_NEWUSER
+    | libc::CLONE_NEWPID
+    | libc::CLONE_NEWNS
+    | libc::CLONE_NEWNET
+    | libc::CLONE_NEWIPC
+    | libc::CLONE_NEWUTS
+    | libc::CLONE_NEWCGROUP;
 
 impl Call<'_> {
     pub(super) async fn clone_thread(
@@ -28,29 +33,31 @@ impl Call<'_> {
         tls: Ptr<u8>,
     ) -> Reply {
         let kernel = self.kernel;
+        let parent = &self.thread.process;
+        // A container refuses these in the same way.
+        if flags.has(NAMESPACES) {
+            return Err(Exception::Refused(Errno::EPERM));
+        }
         // An untraced thread would escape, and only the threads of one process share descriptors here.
-        let is_isolating =
-            flags.has(libc::CLONE_NEWUSER | libc::CLONE_NEWPID | libc::CLONE_NEWNS | libc::CLONE_NEWNET);
-        if is_isolating
-            || flags.has(libc::CLONE_UNTRACED | libc::CLONE_PIDFD)
-            || flags.has(libc::CLONE_FILES) != flags.has(libc::CLONE_THREAD)
-        {
-            return Err(Exception::Unsupported(Some("namespaces or unusual sharing")));
+        if flags.has(libc::CLONE_UNTRACED) || flags.has(libc::CLONE_FILES) != flags.has(libc::CLONE_THREAD) {
+            return Err(Exception::Unsupported(Some("unusual sharing")));
+        }
+        if kernel.threads.borrow().len() as u64 >= parent.limits().threads() {
+            return Err(Errno::EAGAIN.into());
         }
         if kernel.threads.borrow().len() >= THREADS_MAX {
             kernel.halt(Excess::Threads(THREADS_MAX as u64));
             return Err(Errno::EAGAIN.into());
         }
-        let arguments =
-            [flags.register(), stack.address, parent_word.address, child_word.address, tls.address, 0];
+        let real_flags = Flags(flags.0 & !libc::CLONE_PIDFD).register();
+        let arguments = [real_flags, stack.address, parent_word.address, child_word.address, tls.address, 0];
         let tracee = self.tracee.clone_thread(arguments)?;
         let id = kernel.next_id();
-        let parent = &self.thread.process;
-        let process = match flags.has(libc::CLONE_THREAD) {
-            true => Rc::clone(parent),
-            false => Rc::new(parent.fork(id)),
-        };
-        let child = Thread::start(kernel, id, process, tracee);
+        let process =
+            if flags.has(libc::CLONE_THREAD) { Rc::clone(parent) } else { self.new_process(id, flags) };
+        let child = Thread::start(kernel, id, process, Rc::new(tracee));
+        child.set_name(&self.thread.name.borrow());
+        child.scheduling.replace(self.thread.scheduling.borrow().clone());
         child.clear_at_exit.set(if flags.has(libc::CLONE_CHILD_CLEARTID) { child_word.address } else { 0 });
         // The real kernel has written the real id into these words.
         if flags.has(libc::CLONE_PARENT_SETTID) {
@@ -58,6 +65,9 @@ impl Call<'_> {
         }
         if flags.has(libc::CLONE_CHILD_SETTID) {
             child.tracee.store(child_word, id)?;
+        }
+        if flags.has(libc::CLONE_PIDFD) {
+            self.put(parent_word, self.open_process(Pid(id), Flags::NONE)? as i32)?;
         }
         if flags.has(libc::CLONE_VFORK) {
             let child = &child.process;
@@ -69,48 +79,20 @@ impl Call<'_> {
         Ok(id as u64)
     }
 
-    pub(super) async fn fork(&self, flags: Flags) -> Reply {
-        self.clone_thread(Flags(flags.0 | libc::SIGCHLD), Ptr::NULL, Ptr::NULL, Ptr::NULL, Ptr::NULL).await
+    fn new_process(&self, id: i32, flags: Flags) -> Rc<Process> {
+        let parent = &self.thread.process;
+        let child = parent.fork(id, self.kernel.now(), self.thread.id);
+        child
+            .exit_signal
+            .set(Some(flags.0 & libc::CSIGNAL).filter(|number| *number <= SIGNAL_MAX).unwrap_or(0));
+        if flags.has(libc::CLONE_PARENT) {
+            child.parent.set(parent.parent.get());
+        }
+        Rc::new(child)
     }
 
-    pub(super) async fn exec(
-        &self,
-        path: PathAt,
-        arguments: Ptr<Ptr<u8>>,
-        environment: Ptr<Ptr<u8>>,
-    ) -> Reply {
-        let kernel = self.kernel;
-        let process = &self.thread.process;
-        let mut path = self.path(path)?;
-        kernel.files.metadata(&path, true, self.thread).await?;
-        match kernel.files.place(&path) {
-            Place::Host(_) => {}
-            Place::Synthetic(_) => {
-                path = kernel.files.read_link(&path, self.thread).await?.to_string_lossy().into_owned()
-            }
-            Place::Volume(..) => return Err(Exception::Lacks(Feature::ProgramOnVolume, Errno::EACCES)),
-        }
-        // Another thread would take over the id of the first, which the supervisor cannot follow.
-        if self.thread.id != process.id {
-            return Err(Exception::Unsupported(Some("from a later thread")));
-        }
-        // The real `execve` would wait until the supervisor has reaped the other threads.
-        for other in kernel.threads_of(process).iter().skip(1) {
-            other.tracee.exit();
-            kernel.forget(other);
-        }
-        let real = kernel.files.prepare_exec(&path);
-        self.tracee.exec(&real, arguments.address, environment.address, kernel.random_bytes())?;
-        self.tracee.rename_program(&real, &path)?;
-        kernel.observe_image(self.tracee);
-        self.close_all(|_, descriptor| descriptor.closes_on_exec);
-        let mut state = process.state.borrow_mut();
-        state.actions.values_mut().for_each(|action| *action = action.after_exec());
-        process.traps.take();
-        self.thread.clear_at_exit.set(0);
-        process.has_new_image.set(true);
-        kernel.changes.announce();
-        Ok(0)
+    pub(super) async fn fork(&self, flags: Flags) -> Reply {
+        self.clone_thread(Flags(flags.0 | libc::SIGCHLD), Ptr::NULL, Ptr::NULL, Ptr::NULL, Ptr::NULL).await
     }
 
     pub(super) async fn exit_thread(&self, status: i32) -> Reply {
@@ -120,9 +102,7 @@ impl Call<'_> {
         if others.into_iter().all(|other| other.is_zombie.get()) {
             return self.exit_process(status);
         }
-        let address = thread.clear_at_exit.get();
-        let _ = self.put(Ptr::new(address), 0_i32);
-        kernel.futexes.wake(FutexKey { process: thread.process.id, address, is_shared: false }, 1, u32::MAX);
+        kernel.release_thread(thread);
         // The real kernel reports the end of a process's first thread only with the last, so that thread just stays.
         if thread.id == thread.process.id {
             thread.is_zombie.set(true);
@@ -140,70 +120,11 @@ impl Call<'_> {
 
     /// Whether the first argument of `kill` or `wait4` selects a process.
     pub(super) fn selects(&self, Selector(selector): Selector, process: &Process) -> bool {
-        let group = |process: &Process| process.state.borrow().group;
         match selector {
             1.. => process.id == selector,
-            0 => group(process) == group(&self.thread.process),
+            0 => process.group() == self.thread.process.group(),
             -1 => process.id != self.thread.process.id,
-            _ => group(process) == selector.wrapping_neg(),
-        }
-    }
-
-    pub(super) async fn wait_for_child(
-        &self,
-        selector: Selector,
-        status: Ptr<i32>,
-        options: Flags,
-        usage: Ptr<libc::rusage>,
-    ) -> Reply {
-        let Some((id, exit)) = self.ended_child(selector, options).await? else { return Ok(0) };
-        self.put(status, exit.wait_status())?;
-        self.put_zeros(usage).map(|_| id as u64)
-    }
-
-    /// `waitid`. Go waits with it.
-    pub(super) async fn wait_for_record(
-        &self,
-        kind: libc::idtype_t,
-        id: Pid,
-        record: Ptr<SignalRecord>,
-        options: Flags,
-    ) -> Reply {
-        let selector = match kind {
-            libc::P_ALL => -1,
-            libc::P_PID => id.0,
-            libc::P_PGID => id.0.wrapping_neg(),
-            _ => return Err(Errno::EINVAL.into()),
-        };
-        let ended = self.ended_child(Selector(selector), options).await?;
-        self.put(
-            record,
-            ended.map_or(SignalRecord::zeroed(), |(id, exit)| Signal::of_child(id, exit).record()),
-        )
-    }
-
-    /// Waits for a child to end, and reaps it. Returns `None` if the call must not wait.
-    async fn ended_child(
-        &self,
-        selector: Selector,
-        options: Flags,
-    ) -> Result<Option<(i32, Exit)>, Exception> {
-        let processes = &self.kernel.processes;
-        let reap = || {
-            let is_child =
-                |it: &&Rc<Process>| it.parent.get() == self.thread.process.id && self.selects(selector, it);
-            let children = Vec::from_iter(processes.borrow().values().filter(is_child).cloned());
-            let ended = children.iter().find_map(|child| Some((child.id, child.exit.get()?)));
-            let ended = ended.ok_or(if children.is_empty() { Errno::ECHILD } else { Errno::EAGAIN });
-            ended.inspect(|(id, _)| {
-                if !options.has(libc::WNOWAIT) {
-                    processes.borrow_mut().remove(id);
-                }
-            })
-        };
-        match self.blocking(Patience::of(!options.has(libc::WNOHANG)), reap).await {
-            Err(Exception::Error(Errno::EAGAIN)) => Ok(None),
-            reaped => reaped.map(Some),
+            _ => process.group() == selector.wrapping_neg(),
         }
     }
 
@@ -212,26 +133,51 @@ impl Call<'_> {
         Ok(self.thread.id as u64)
     }
 
-    /// A process by its id.
-    fn named_process(&self, id: Pid) -> nix::Result<Rc<Process>> {
-        self.kernel.process(if id == Pid::CALLER { self.thread.process.id } else { id.0 }).ok_or(Errno::ESRCH)
+    /// A process by its id, or by that of one of its threads.
+    pub(super) fn named_process(&self, id: Pid) -> nix::Result<Rc<Process>> {
+        self.kernel.process(id.0).map_or_else(|| Ok(Rc::clone(&self.named_thread(id)?.process)), Ok)
     }
 
-    /// Sessions are not modelled: a process's group stands for its session.
-    pub(super) fn group_of(&self, process: Pid) -> Reply {
-        Ok(self.named_process(process)?.state.borrow().group as u64)
+    pub(super) fn open_process(&self, id: Pid, flags: Flags) -> Reply {
+        let Flags(flags) = flags.allow_only(libc::O_NONBLOCK)?;
+        let process = self.kernel.process(id.0).ok_or(if id.0 > 0 { Errno::ESRCH } else { Errno::EINVAL })?;
+        self.install(Object::Process(process), flags | libc::O_RDWR | libc::O_CLOEXEC)
     }
 
-    pub(super) fn set_group(&self, process: Pid, group: Pid) -> Reply {
-        let process = self.named_process(process)?;
+    /// The checks are those of setpgid(2).
+    pub(super) fn set_group(&self, id: Pid, group: Pid) -> Reply {
+        if group.0 < 0 {
+            return Err(Errno::EINVAL.into());
+        }
+        let caller = &self.thread.process;
+        let process = self.named_process(id)?;
         let group = if group.0 == 0 { process.id } else { group.0 };
+        let session = caller.state.borrow().session;
+        let is_in_session = |process: &Process| process.state.borrow().session == session;
+        let exists =
+            || self.kernel.all_processes().iter().any(|other| other.group() == group && is_in_session(other));
+        let is_own = process.id == caller.id;
+        if !is_own && process.parent.get() != caller.id {
+            return Err(Errno::ESRCH.into());
+        }
+        if !is_own && process.has_new_image.get() && is_in_session(&process) {
+            return Err(Errno::EACCES.into());
+        }
+        if !is_in_session(&process) || process.id == session || group != process.id && !exists() {
+            return Err(Errno::EPERM.into());
+        }
         process.state.borrow_mut().group = group;
-        Ok(group as u64)
+        Ok(0)
     }
 
-    /// Lets the other threads run for a moment.
-    pub(super) async fn yield_now(&self) -> Reply {
-        self.kernel.delay(2_000..8_000).await;
-        Ok(0)
+    pub(super) fn start_session(&self) -> Reply {
+        let process = &self.thread.process;
+        if self.kernel.all_processes().iter().any(|other| other.group() == process.id) {
+            return Err(Errno::EPERM.into());
+        }
+        let mut state = process.state.borrow_mut();
+        state.group = process.id;
+        state.session = process.id;
+        Ok(process.id as u64)
     }
 }

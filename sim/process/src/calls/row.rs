@@ -26,7 +26,6 @@ type Format = fn(&[u64], &FinishedCall<'_>) -> Option<String>;
 pub(super) struct Parameter {
     name: &'static str,
     pub(super) registers: usize,
-    pub(super) is_traced: bool,
     /// One for each register.
     pub(super) formats: [Format; 2],
 }
@@ -44,15 +43,16 @@ pub(super) enum Status {
 /// See the [table](super::table).
 #[derive(PartialEq, Eq)]
 pub(super) enum Mark {
-    Disk { effect: FileCall, is_announced: bool, flag: Option<&'static str> },
+    Disk { effect: FileCall, flag: Option<&'static str> },
     NativeIf { parameter: &'static str, flag: &'static str, bits: i32 },
     Idle,
+    ReadsClock,
     Undigested,
 }
 
 impl Parameter {
     pub(super) const fn new<A: Argument>(name: &'static str) -> Self {
-        Self { name, registers: A::REGISTERS, is_traced: A::IS_TRACED, formats: [A::show, A::show_second] }
+        Self { name, registers: A::REGISTERS, formats: [A::show, A::show_second] }
     }
 }
 
@@ -124,24 +124,21 @@ macro_rules! table {
     (@reply refused $errno:ident, $reason:expr) => { Err(Exception::Refused(Errno::$errno)) };
 
     (@mark idle) => { Mark::Idle };
+    (@mark reads clock) => { Mark::ReadsClock };
     (@mark undigested) => { Mark::Undigested };
     (@mark native if $flags:ident has $flag:ident) => {
         Mark::NativeIf { parameter: stringify!($flags), flag: stringify!($flag), bits: libc::$flag }
     };
-    (@mark $word:ident $effect:ident($target:expr) $(if $flags:ident has $flag:ident)?) => {
-        Mark::Disk { effect: FileCall::$effect, is_announced: table!(@is_announced $word), flag: table!(@name $($flag)?) }
+    (@mark announced $effect:ident($target:expr) $(if $flags:ident has $flag:ident)?) => {
+        Mark::Disk { effect: FileCall::$effect, flag: table!(@name $($flag)?) }
     };
 
-    // A silent effect compiles too, so one word turns it into an announced one.
-    (@announce $call:ident $word:ident $effect:ident($target:expr) $(if $flags:ident has $flag:ident)?) => {
-        if table!(@is_announced $word) $(&& $flags.has(libc::$flag))? {
+    (@announce $call:ident announced $effect:ident($target:expr) $(if $flags:ident has $flag:ident)?) => {
+        if [$($flags.has(libc::$flag))?].iter().all(|is_set: &bool| *is_set) {
             $call.announce(FileCall::$effect, $target);
         }
     };
     (@announce $call:ident $($other:tt)+) => {};
-
-    (@is_announced announced) => { true };
-    (@is_announced silent) => { false };
 
     (@name) => { None };
     (@name $flag:ident) => { Some(stringify!($flag)) };

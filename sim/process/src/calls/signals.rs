@@ -7,10 +7,13 @@ use nix::libc;
 use syscalls::Sysno;
 
 use super::arguments::{Fd, Flags, Pid, Selector, SignalNumber};
+use super::descriptors::CREATION_FLAGS;
 use super::{Call, Exception, Reply, never_restart};
 use crate::abi::{Ptr, SignalRecord};
+use crate::clock::Deadline;
 use crate::descriptor::Object;
-use crate::signal::{SIGNAL_MAX, Signal, SignalAction, SignalSet};
+use crate::process::INIT;
+use crate::signal::{Disposition, SIGNAL_MAX, Signal, SignalAction, SignalSet, bit};
 
 /// The size of the kernel's set of signals.
 const SET_BYTES: u64 = size_of::<SignalSet>() as u64;
@@ -31,6 +34,10 @@ impl Call<'_> {
             let action = self.tracee.load(new)?;
             self.tracee.call(Sysno::rt_sigaction, [signal as u64, new.address, 0, SET_BYTES, 0, 0])?;
             process.state.borrow_mut().actions.insert(signal, action);
+            // POSIX drops a pending signal that becomes ignored, even if it is blocked.
+            if action.disposition(signal) == Disposition::Ignore {
+                self.kernel.discard_signals(process, bit(signal));
+            }
         }
         self.put(old, before)
     }
@@ -43,6 +50,14 @@ impl Call<'_> {
                 .tracee
                 .call(Sysno::rt_sigprocmask, [how as u64, new.address, old.address, len, 0, 0])?),
         }
+    }
+
+    /// The end of a handler restores the mask, which may let the next signal through.
+    pub(super) fn return_from_handler(&self) -> Reply {
+        if self.thread.pending_signals() != 0 {
+            self.tracee.complete()?;
+        }
+        Err(Exception::Native)
     }
 
     pub(super) fn pending_signals(&self, set: Ptr<SignalSet>) -> Reply {
@@ -65,19 +80,21 @@ impl Call<'_> {
     /// Delivers the signal that only the mask of this call let through.
     pub(super) fn deliver_under_mask(&self, was_interrupted: bool) -> nix::Result<()> {
         let Some((mask, pointer)) = self.mask.get().filter(|_| was_interrupted) else { return Ok(()) };
-        if let Err(exit) = self.thread.deliver_signal(Some(mask)) {
+        if let Err(exit) = self.thread.deliver_signal(self.kernel, Some(mask)) {
             self.kernel.end_process(&self.thread.process, exit);
             return Err(Errno::ESRCH);
         }
-        // The signal is pending, so this returns at once. The kernel restores the thread's own mask after the handler.
-        let _ = self.tracee.call(Sysno::rt_sigsuspend, [pointer.address, SET_BYTES, 0, 0, 0, 0]);
+        if self.tracee.has_sent_signal() {
+            // The signal is pending, so this returns at once. The kernel restores the thread's own mask after the handler.
+            let _ = self.tracee.call(Sysno::rt_sigsuspend, [pointer.address, SET_BYTES, 0, 0, 0, 0]);
+        }
         Ok(())
     }
 
     /// Whether the handler of the signal that interrupted this call has `SA_RESTART`.
     pub(super) fn handler_restarts(&self) -> bool {
         self.thread
-            .due_signal(None)
+            .due_signal(self.kernel, None)
             .is_none_or(|signal| self.thread.process.action(signal).has(libc::SA_RESTART))
     }
 
@@ -92,8 +109,10 @@ impl Call<'_> {
         deadline: Option<u64>,
     ) -> Reply {
         let set = self.tracee.load(set)?;
-        let signal =
-            self.wait_alone(deadline, |_| self.thread.take_signal(set)).await.map_err(never_restart)?;
+        let signal = self
+            .wait_alone(deadline.map(Deadline::Monotonic), |_| self.thread.take_signal(set))
+            .await
+            .map_err(never_restart)?;
         let signal = signal.ok_or(Errno::EAGAIN)?;
         self.put(record, signal.record()).map(|_| signal.number as u64)
     }
@@ -101,7 +120,10 @@ impl Call<'_> {
     pub(super) fn signalfd(&self, descriptor: Fd, set: Ptr<SignalSet>, flags: Flags) -> Reply {
         let set = self.tracee.load(set)?;
         if descriptor == Fd(-1) {
-            return self.install(Object::Signals(Cell::new(set)), flags.0);
+            return self.install(
+                Object::Signals(Cell::new(set)),
+                flags.allow_only(CREATION_FLAGS)?.0 | libc::O_RDWR,
+            );
         }
         let Object::Signals(old) = &self.description(descriptor)?.object else {
             return Err(Errno::EINVAL.into());
@@ -110,34 +132,71 @@ impl Call<'_> {
         Ok(descriptor.0 as u64)
     }
 
-    /// `None` for signal 0, which only tests that the receiver exists.
-    fn new_signal(&self, number: SignalNumber, code: i32) -> nix::Result<Option<Signal>> {
-        match number.0 {
-            0 => Ok(None),
-            number @ 1..=SIGNAL_MAX => Ok(Some(Signal::new(number, code, self.thread.process.id))),
-            _ => Err(Errno::EINVAL),
+    /// The signal of `kill` or `tgkill`.
+    pub(super) fn plain_signal(&self, number: SignalNumber, code: i32) -> Signal {
+        Signal::new(number.0, code, self.thread.process.id)
+    }
+
+    /// The signal of sigqueue(3). A guest may not pose as the kernel or as `kill`, unless it signals itself.
+    pub(super) fn queued_signal(
+        &self,
+        receiver: Pid,
+        number: SignalNumber,
+        record: Ptr<SignalRecord>,
+    ) -> nix::Result<Signal> {
+        let SignalRecord { code, sender, user, value, .. } = self.tracee.load(record)?;
+        if (code >= 0 || code == libc::SI_TKILL) && receiver.0 != self.thread.id {
+            return Err(Errno::EPERM);
         }
+        Ok(Signal { number: number.0, code, sender, user, value })
     }
 
     /// The ids are those of this machine's guests, so no other process can be hit.
-    pub(super) fn kill(&self, selector: Selector, number: SignalNumber) -> Reply {
-        let signal = self.new_signal(number, libc::SI_USER)?;
-        let mut receivers = Vec::from_iter(self.kernel.processes.borrow().values().cloned());
-        receivers.retain(|process| self.selects(selector, process));
-        if let Some(signal) = signal {
+    pub(super) fn kill(&self, selector: Selector, signal: Signal) -> Reply {
+        let mut receivers = self.kernel.all_processes();
+        match selector.0 {
+            INIT => return Err(Errno::EPERM.into()),
+            id @ 1.. => receivers = vec![self.named_process(Pid(id))?],
+            _ => receivers.retain(|process| self.selects(selector, process)),
+        }
+        if receivers.is_empty() {
+            return Err(Errno::ESRCH.into());
+        }
+        if is_real(signal)? {
             receivers.iter().for_each(|process| self.kernel.signal(process, signal));
         }
-        if receivers.is_empty() { Err(Errno::ESRCH.into()) } else { Ok(0) }
-    }
-
-    pub(super) fn kill_thread(&self, id: Pid, number: SignalNumber) -> Reply {
-        let thread = self.kernel.threads.borrow().get(&id.0).cloned().ok_or(Errno::ESRCH)?;
-        match self.new_signal(number, libc::SI_TKILL)? {
-            Some(signal) if signal.number == libc::SIGKILL => self.kernel.signal(&thread.process, signal),
-            Some(signal) => thread.signals.add(signal),
-            None => {}
-        }
-        thread.wake();
         Ok(0)
     }
+
+    pub(super) fn kill_thread(&self, process: Option<Pid>, id: Pid, signal: Signal) -> Reply {
+        if id.0 <= 0 || process.is_some_and(|process| process.0 <= 0) {
+            return Err(Errno::EINVAL.into());
+        }
+        let thread =
+            self.kernel.thread(id.0).filter(|it| process.is_none_or(|process| process.0 == it.process.id));
+        let thread = thread.ok_or(Errno::ESRCH)?;
+        if is_real(signal)? {
+            self.kernel.signal_thread(&thread, signal);
+        }
+        Ok(0)
+    }
+
+    pub(super) fn kill_by_descriptor(
+        &self,
+        descriptor: Fd,
+        number: SignalNumber,
+        record: Ptr<SignalRecord>,
+    ) -> Reply {
+        let id = self.process_of(descriptor)?.id;
+        let signal = match record.is_null() {
+            true => self.plain_signal(number, libc::SI_USER),
+            false => self.queued_signal(Pid(id), number, record)?,
+        };
+        self.kill(Selector(id), signal)
+    }
+}
+
+/// Signal 0 only tests that the receiver exists.
+fn is_real(signal: Signal) -> nix::Result<bool> {
+    if (0..=SIGNAL_MAX).contains(&signal.number) { Ok(signal.number != 0) } else { Err(Errno::EINVAL) }
 }

@@ -9,7 +9,6 @@ use super::arguments::Array;
 use super::row::Row;
 use super::{Call, table};
 use crate::abi::{Ptr, Span};
-use crate::socket::SocketName;
 
 /// strace's default limit for strings.
 const STRING_BYTES_MAX: u64 = 32;
@@ -55,10 +54,8 @@ impl FinishedCall<'_> {
         for parameter in row.parameters {
             let (own, rest) = registers.split_at(parameter.registers);
             registers = rest;
-            if parameter.is_traced {
-                for (register, format) in own.iter().zip(parameter.formats) {
-                    texts.push(format(own, self).unwrap_or_else(|| plain(*register)));
-                }
+            for (register, format) in own.iter().zip(parameter.formats) {
+                texts.push(format(own, self).unwrap_or_else(|| plain(*register)));
             }
         }
         texts.join(", ")
@@ -91,11 +88,7 @@ impl FinishedCall<'_> {
 
     pub(super) fn socket_name(&self, address: u64) -> Option<String> {
         let longest = Span { address, len: size_of::<libc::sockaddr_un>() as u64 };
-        Some(match self.alive()?.name(longest).ok()? {
-            SocketName::Netlink => "netlink".to_owned(),
-            SocketName::Internet(address) => format!("{{AF_INET, {address}}}"),
-            SocketName::Unix(path) => format!("{{AF_UNIX, {:?}}}", path.trim_end_matches('\0')),
-        })
+        Some(self.alive()?.name(longest).ok()?.to_string())
     }
 }
 

@@ -14,36 +14,44 @@
 //! | Mark | Meaning |
 //! |---|---|
 //! | `announced Effect(target)` | It has this [effect](FileCall) on a [file](super::disk::Target), and a fault can wait for it. `if flags has FLAG` may follow. |
-//! | `silent Effect(target)` | The same, but no fault can wait for it. |
 //! | `native if flags has FLAG` | With this flag, it is native. |
 //! | `idle` | Runtimes make it when they have no work. See [`crate::polling`]. |
+//! | `reads clock` | It only reads a clock, so the [steps](crate::trace::FIRST_READ_NANOS) of such reads keep growing. |
 //! | `undigested` | The digest leaves out its result: an address or the size of a listing. An unrelated file beside a script changes both. |
 //!
 //! To add a call, write its handler and its structs in the file of its subject, and add a row. Then run
 //! `UPDATE_GOLDENFILES=1 cargo test -p seedbed-process`, which rewrites the manual's page.
 
-use sim::SyncScope;
 use sim::fault::FileCall;
+use sim::{FileKind, SyncScope};
 
 use super::arguments::*;
 use super::disk::{Mapped, SocketFile, WholeDisk};
+use super::file_io::EntryFormat;
+use super::io::flags_of_transfer;
 use super::row::{Mark, Parameter, Row, Section, Status, table};
+use super::users::Principal::{Group, User};
 use super::*;
 use crate::abi::*;
+use crate::aio::AioEvent;
 use crate::epoll::EpollEvent;
 use crate::signal::{SignalAction, SignalSet};
-use crate::trace::USER_ID;
 
 const NO_FOLLOW: Flags = Flags(libc::AT_SYMLINK_NOFOLLOW);
 const CREATE: Flags = Flags(libc::O_CREAT | libc::O_WRONLY | libc::O_TRUNC);
 
-const NO_ATTRIBUTES: &str = "The simulated disk keeps no modes, owners or chosen times.";
 const HINT: &str = "It is a hint, and promises no durability.";
 const NO_SWAP: &str = "The machine never swaps.";
-const ONE_THREAD: &str = "One thread runs at a time, and the seed decides which.";
-const LASTING_SEGMENT: &str =
-    "A segment stays mapped until its process ends. Commands other than `IPC_RMID` fail.";
-const OPTIONAL: &str = "Libraries fall back to older calls, or do without.";
+const ONE_THREAD: &str = "One thread runs at a time, so memory is always in order.";
+const OPTIONAL: &str = "Older kernels lack it too. Libraries fall back to other calls, or do without.";
+const NO_EXTENDED: &str = "The file system has no extended attributes, as many have none.";
+const NO_NUMA: &str = "The kernel is built without NUMA.";
+const PRIVILEGED: &str = "It needs privileges, or a container refuses it.";
+
+/// The offset of `preadv2` and `pwritev2`. The value -1 stands for the file's position (readv(2)).
+fn unless_current(offset: u64) -> Option<u64> {
+    (offset != u64::MAX).then_some(offset)
+}
 
 table! { |call|
 "Reading and writing" {
@@ -56,9 +64,29 @@ table! { |call|
     writev(fd: Fd, data: DataArray) [announced Write(fd)] => emulated(call.write(fd, &call.vectors(data)?, None).await);
     pwritev(fd: Fd, data: DataArray, at: u64) [announced Write(fd)]
         => emulated(call.write(fd, &call.vectors(data)?, Some(at)).await);
+    preadv2(fd: Fd, buffers: Array<Span>, at: u64, _at_high: u64, flags: Flags)
+        => emulated(call.read_as(fd, &call.vectors(buffers)?, unless_current(at), flags_of_transfer(flags)?).await);
     pwritev2(fd: Fd, data: DataArray, at: u64, _at_high: u64, flags: Flags) [announced Write(fd)]
-        => emulated(call.write_with_flags(fd, &call.vectors(data)?, at, flags).await);
-    copy_file_range(_from: Plain<Fd>, _at: Ptr<u64>) => refused(ENOSYS, OPTIONAL);
+        => emulated(call.write_as(fd, &call.vectors(data)?, unless_current(at), flags_of_transfer(flags)?).await);
+    sendfile(to: Fd, from: Fd, at: Ptr<u64>, len: u64) [announced Write(to)] => emulated(call.send_file(to, from, at, len).await);
+    copy_file_range(from: Fd, from_at: Ptr<u64>, to: Fd, to_at: Ptr<u64>, len: u64, flags: Flags) [announced Write(to)]
+        => emulated(call.copy_range((from, from_at), (to, to_at), len, flags).await);
+    splice(from: Fd, from_at: Ptr<u64>, to: Fd, to_at: Ptr<u64>, len: u64, flags: Flags) [announced Write(to)]
+        => emulated(call.splice((from, from_at), (to, to_at), len, flags, false).await);
+    tee(from: Fd, to: Fd, len: u64, flags: Flags)
+        => emulated(call.splice((from, Ptr::NULL), (to, Ptr::NULL), len, flags, true).await);
+    vmsplice(fd: Fd, buffers: Array<Span>, flags: Flags) => emulated(call.splice_memory(fd, &call.vectors(buffers)?, flags).await);
+}
+
+"Asynchronous I/O" {
+    io_setup(events: u32, id: Ptr<u64>) => emulated(call.set_up_aio(events, id));
+    io_destroy(id: u64) => emulated(call.destroy_aio(id).await);
+    io_submit(id: u64, count: u64, blocks: Ptr<Ptr<aio::ControlBlock>>) => emulated(call.submit_aio(id, count, blocks).await);
+    io_getevents(id: u64, least: u64, most: u64, events: Ptr<AioEvent>, timeout: TimespecPtr) [idle]
+        => emulated(call.take_aio_events(id, [least, most], events, call.after(timeout)?).await);
+    // Linux cannot cancel a request on a file either.
+    io_cancel(_id: u64, _block: Ptr<aio::ControlBlock>) => emulated(Err(Errno::EINVAL.into()));
+    io_pgetevents(_id: u64) => refused(ENOSYS, OPTIONAL);
     io_uring_setup(_entries: u32, _settings: Ptr<()>) => refused(ENOSYS, OPTIONAL);
 }
 
@@ -66,20 +94,25 @@ table! { |call|
     close(fd: Fd) => emulated(call.close(fd));
     close_range(first: u32, last: u32, flags: Flags) => emulated(call.close_range(first..=last, flags));
     dup(fd: Fd) => emulated(call.duplicate(fd, 0, false));
-    dup2(fd: Fd, target: Plain<Fd>) => emulated(call.duplicate_onto(fd, target, None));
-    dup3(fd: Fd, target: Plain<Fd>, flags: Flags) => emulated(call.duplicate_onto(fd, target, Some(flags)));
+    dup2(fd: Fd, target: Fd) => emulated(call.duplicate_onto(fd, target, None));
+    dup3(fd: Fd, target: Fd, flags: Flags) => emulated(call.duplicate_onto(fd, target, Some(flags)));
     fcntl(fd: Fd, command: i32, argument: Variadic) => emulated(call.fcntl(fd, command, argument).await);
     ioctl(fd: Fd, request: u32, argument: Variadic) => emulated(call.ioctl(fd, request, argument));
     pipe(pair: FdPair) => emulated(call.pipe(pair, Flags::NONE));
     pipe2(pair: FdPair, flags: Flags) => emulated(call.pipe(pair, flags));
     eventfd(value: u32) => emulated(call.eventfd(value, Flags::NONE));
     eventfd2(value: u32, flags: Flags) => emulated(call.eventfd(value, flags));
+    memfd_create(name: Text, flags: Flags) => emulated(call.memory_file(name, flags));
+    inotify_init() => emulated(call.inotify(Flags::NONE));
+    inotify_init1(flags: Flags) => emulated(call.inotify(flags));
+    inotify_add_watch(fd: Fd, path: Path, events: Flags) => emulated(call.add_watch(fd, path, events));
+    inotify_rm_watch(fd: Fd, watch: i32) => emulated(call.remove_watch(fd, watch));
 }
 
 "Waiting for descriptors" {
-    epoll_create(_size: i32) => emulated(call.epoll_create(Flags::NONE));
+    epoll_create(size: i32) => emulated(if size > 0 { call.epoll_create(Flags::NONE) } else { Err(Errno::EINVAL.into()) });
     epoll_create1(flags: Flags) => emulated(call.epoll_create(flags));
-    epoll_ctl(fd: Fd, operation: i32, target: Plain<Fd>, event: Ptr<EpollEvent>)
+    epoll_ctl(fd: Fd, operation: i32, target: Fd, event: Ptr<EpollEvent>)
         => emulated(call.epoll_ctl(fd, operation, target, event));
     epoll_wait(fd: Fd, events: Array<EpollEvent>, timeout: Millis) [idle]
         => emulated(call.epoll_wait(fd, events, call.after_millis(timeout)).await);
@@ -91,16 +124,16 @@ table! { |call|
     ppoll(list: Array<poll::PollFd>, timeout: TimespecPtr, mask: Ptr<SignalSet>)
         => emulated(call.masked(mask)?.poll(list, call.after(timeout)?).await);
     select(count: i32, reads: Ptr<u8>, writes: Ptr<u8>, others: Ptr<u8>, timeout: TimevalPtr)
-        => emulated(call.select(count, [reads, writes, others], call.after(timeout)?).await);
+        => emulated(call.select(count, [reads, writes, others], timeout).await);
     pselect6(count: i32, reads: Ptr<u8>, writes: Ptr<u8>, others: Ptr<u8>, timeout: TimespecPtr, mask: Ptr<Ptr<SignalSet>>)
-        => emulated(call.masked_indirectly(mask)?.select(count, [reads, writes, others], call.after(timeout)?).await);
+        => emulated(call.masked_indirectly(mask)?.select(count, [reads, writes, others], timeout).await);
 }
 
 "Sockets" {
-    socket(family: Family, kind: SocketType, _protocol: i32) => emulated(call.socket(family, kind));
-    socketpair(family: Family, kind: SocketType, _protocol: i32, pair: FdPair)
-        => emulated(call.socketpair(family, kind, pair));
-    bind(fd: Fd, name: Name) [silent Create(SocketFile(name))] => emulated(call.bind(fd, name).await);
+    socket(family: Family, kind: SocketType, protocol: i32) => emulated(call.socket(family, kind, protocol));
+    socketpair(family: Family, kind: SocketType, protocol: i32, pair: FdPair)
+        => emulated(call.socketpair(family, kind, protocol, pair));
+    bind(fd: Fd, name: Name) [announced Create(SocketFile(name))] => emulated(call.bind(fd, name));
     listen(fd: Fd, backlog: u32) => emulated(call.listen(fd, backlog));
     accept(fd: Fd, peer: NameSlot) => emulated(call.accept(fd, peer, Flags::NONE).await);
     accept4(fd: Fd, peer: NameSlot, flags: Flags) => emulated(call.accept(fd, peer, flags).await);
@@ -113,76 +146,98 @@ table! { |call|
     sendto(fd: Fd, data: Data, flags: Flags, to: Name) => emulated(call.send_to(fd, &[data], flags, to).await);
     recvfrom(fd: Fd, buffer: Buffer, flags: Flags, from: NameSlot)
         => emulated(call.receive_from(fd, &[buffer], flags, from).await);
-    sendmsg(fd: Fd, message: Ptr<sockets::Message>, flags: Flags)
+    sendmsg(fd: Fd, message: Ptr<messages::Message>, flags: Flags)
         => emulated(call.send_message(fd, message, flags).await);
-    recvmsg(fd: Fd, message: Ptr<sockets::Message>, flags: Flags)
+    recvmsg(fd: Fd, message: Ptr<messages::Message>, flags: Flags)
         => emulated(call.receive_message(fd, message, flags).await);
+    sendmmsg(fd: Fd, messages: Array<messages::MessageOfMany>, flags: Flags)
+        => emulated(call.send_messages(fd, messages, flags).await);
+    recvmmsg(fd: Fd, messages: Array<messages::MessageOfMany>, flags: Flags, timeout: TimespecPtr)
+        => emulated(call.receive_messages(fd, messages, flags, timeout).await);
 }
 
-"Paths" {
-    open(path: Path, flags: OpenFlags)
+"Names" {
+    open(path: Path, flags: OpenFlags, mode: Mode)
         [announced Create(path) if flags has O_CREAT] [announced Resize(path) if flags has O_TRUNC]
-        => emulated(call.open(path, flags).await);
-    openat(path: PathAt, flags: OpenFlags)
+        => emulated(call.open(path, flags, mode).await);
+    openat(path: PathAt, flags: OpenFlags, mode: Mode)
         [announced Create(path) if flags has O_CREAT] [announced Resize(path) if flags has O_TRUNC]
-        => emulated(call.open(path, flags).await);
-    creat(path: Path, _mode: Mode) [announced Create(path)] [announced Resize(path)]
-        => emulated(call.open(path, CREATE).await);
-    stat(path: Path, status: Ptr<paths::Stat>) => emulated(call.stat(path, status, Flags::NONE).await);
-    lstat(path: Path, status: Ptr<paths::Stat>) => emulated(call.stat(path, status, NO_FOLLOW).await);
-    newfstatat(path: PathAt, status: Ptr<paths::Stat>, flags: Flags) => emulated(call.stat(path, status, flags).await);
-    fstat(fd: Fd, status: Ptr<paths::Stat>) => emulated(call.fstat(fd, status).await);
-    statx(_path: Plain<PathAt>) => refused(ENOSYS, OPTIONAL);
-    access(path: Path, wanted: Plain<Mode>) => emulated(call.access(path, wanted).await);
-    faccessat | faccessat2(path: PathAt, wanted: Plain<Mode>) => emulated(call.access(path, wanted).await);
-    readlink(path: Path, buffer: Buffer) => emulated(call.read_link(path, buffer).await);
-    readlinkat(path: PathAt, buffer: Buffer) => emulated(call.read_link(path, buffer).await);
-    mkdir(path: Path, _mode: Mode) [announced Create(path)] => emulated(call.make_directory(path).await);
-    mkdirat(path: PathAt, _mode: Mode) [announced Create(path)] => emulated(call.make_directory(path).await);
-    unlink(path: Path) [announced Remove(path)] => emulated(call.remove(path, Flags::NONE).await);
-    rmdir(path: Path) [announced Remove(path)] => emulated(call.remove(path, Flags(libc::AT_REMOVEDIR)).await);
-    unlinkat(path: PathAt, flags: Flags) [announced Remove(path)] => emulated(call.remove(path, flags).await);
-    rename(from: Path, to: Path) [announced Rename(to)] => emulated(call.rename(from, to, Flags::NONE).await);
-    renameat(from: PathAt, to: PathAt) [announced Rename(to)] => emulated(call.rename(from, to, Flags::NONE).await);
-    renameat2(from: PathAt, to: PathAt, flags: Flags) [announced Rename(to)]
-        => emulated(call.rename(from, to, flags).await);
-    link(from: Path, to: Path) [announced Create(to)] => emulated(call.link(from, to).await);
-    linkat(from: PathAt, to: PathAt, _flags: Flags) [announced Create(to)] => emulated(call.link(from, to).await);
-    truncate(path: Path, len: u64) [announced Resize(path)] => emulated(call.truncate(path, len).await);
-    chmod(path: Path, _mode: Mode) => accepted(NO_ATTRIBUTES, call.check_writable(path).await);
-    fchmodat(path: PathAt, _mode: Plain<Mode>) => accepted(NO_ATTRIBUTES, call.check_writable(path).await);
-    chown | lchown(path: Path, _user: u32, _group: u32) => accepted(NO_ATTRIBUTES, call.check_writable(path).await);
-    fchownat(path: PathAt, _user: u32) => accepted(NO_ATTRIBUTES, call.check_writable(path).await);
-    utime(path: Path, _times: Ptr<libc::utimbuf>) => accepted(NO_ATTRIBUTES, call.check_writable(path).await);
-    utimes(path: Path, _times: Ptr<[Timeval; 2]>) => accepted(NO_ATTRIBUTES, call.check_writable(path).await);
-    utimensat(path: PathAt, _times: Ptr<[Timespec; 2]>) => accepted(NO_ATTRIBUTES, call.check_writable(path).await);
+        => emulated(call.open(path, flags, mode).await);
+    creat(path: Path, mode: Mode) [announced Create(path)] [announced Resize(path)]
+        => emulated(call.open(path, CREATE, mode).await);
+    openat2(_path: PathAt) => refused(ENOSYS, OPTIONAL);
+    mkdir(path: Path, mode: Mode) [announced Create(path)] => emulated(call.create(path, FileKind::Folder, mode));
+    mkdirat(path: PathAt, mode: Mode) [announced Create(path)] => emulated(call.create(path, FileKind::Folder, mode));
+    mknod(path: Path, mode: Mode) [announced Create(path)] => emulated(call.make_node(path, mode));
+    mknodat(path: PathAt, mode: Mode) [announced Create(path)] => emulated(call.make_node(path, mode));
+    symlink(target: Text, path: Path) [announced Create(path)] => emulated(call.make_link(target, path));
+    symlinkat(target: Text, path: PathAt) [announced Create(path)] => emulated(call.make_link(target, path));
+    readlink(path: Path, buffer: Buffer) => emulated(call.read_link(path, buffer));
+    readlinkat(path: PathAt, buffer: Buffer) => emulated(call.read_link(path, buffer));
+    link(from: Path, to: Path) [announced Create(to)] => emulated(call.link(from, to, Flags::NONE));
+    linkat(from: PathAt, to: PathAt, flags: Flags) [announced Create(to)] => emulated(call.link(from, to, flags));
+    unlink(path: Path) [announced Remove(path)] => emulated(call.remove(path, Flags::NONE));
+    rmdir(path: Path) [announced Remove(path)] => emulated(call.remove(path, Flags(libc::AT_REMOVEDIR)));
+    unlinkat(path: PathAt, flags: Flags) [announced Remove(path)] => emulated(call.remove(path, flags));
+    rename(from: Path, to: Path) [announced Rename(to)] => emulated(call.rename(from, to, Flags::NONE));
+    renameat(from: PathAt, to: PathAt) [announced Rename(to)] => emulated(call.rename(from, to, Flags::NONE));
+    renameat2(from: PathAt, to: PathAt, flags: Flags) [announced Rename(to)] => emulated(call.rename(from, to, flags));
     getcwd(buffer: Buffer) => emulated(call.current_directory(buffer));
-    chdir(path: Path) => emulated(call.change_directory(call.path(path)?).await);
-    fchdir(fd: Fd) => emulated(call.change_directory(call.directory(fd)?).await);
-    statfs(path: Path, status: Ptr<paths::StatFs>) => emulated(call.statfs(path, status));
-    fstatfs(fd: Fd, status: Ptr<paths::StatFs>) => emulated(call.put_statfs(status, call.is_on_disk(fd)?));
+    chdir(path: Path) => emulated(call.change_directory(call.resolve(path, Flags::NONE)?));
+    fchdir(fd: Fd) => emulated(call.change_directory(call.entry_of(fd)?));
+    chroot(_path: Path) => refused(EPERM, PRIVILEGED);
+    mount | umount2() => refused(EPERM, PRIVILEGED);
+}
+
+"Attributes" {
+    stat(path: Path, result: Ptr<status::Stat>) => emulated(call.stat(path, result, Flags::NONE));
+    lstat(path: Path, result: Ptr<status::Stat>) => emulated(call.stat(path, result, NO_FOLLOW));
+    newfstatat(path: PathAt, result: Ptr<status::Stat>, flags: Flags) => emulated(call.stat(path, result, flags));
+    fstat(fd: Fd, result: Ptr<status::Stat>) => emulated(call.put_required(result, call.any_description(fd)?.metadata().into()));
+    statx(path: PathAt, flags: Flags, wanted: Flags, result: Ptr<status::ExtendedStat>)
+        => emulated(call.statx(path, flags, wanted, result));
+    statfs(path: Path, result: Ptr<status::StatFs>) => emulated(call.statfs(&*call.resolve(path, Flags::NONE)?, result));
+    fstatfs(fd: Fd, result: Ptr<status::StatFs>) => emulated(call.statfs(&*call.entry_of(fd)?, result));
+    access(path: Path, wanted: Mode) => emulated(call.access(path, wanted, Flags::NONE));
+    faccessat(path: PathAt, wanted: Mode) => emulated(call.access(path, wanted, Flags::NONE));
+    faccessat2(path: PathAt, wanted: Mode, flags: Flags) => emulated(call.access(path, wanted, flags));
+    chmod(path: Path, mode: Mode) => emulated(call.set_mode(&call.resolve(path, Flags::NONE)?, mode));
+    fchmod(fd: Fd, mode: Mode) => emulated(call.set_mode(&call.opened_entry(fd)?, mode));
+    fchmodat(path: PathAt, mode: Mode) => emulated(call.set_mode(&call.resolve(path, Flags::NONE)?, mode));
+    fchmodat2(_path: PathAt) => refused(ENOSYS, OPTIONAL);
+    chown(path: Path, user: Id, group: Id) => emulated(call.set_owner(&call.resolve(path, Flags::NONE)?, user, group));
+    lchown(path: Path, user: Id, group: Id) => emulated(call.set_owner(&call.resolve(path, NO_FOLLOW)?, user, group));
+    fchown(fd: Fd, user: Id, group: Id) => emulated(call.set_owner(&call.opened_entry(fd)?, user, group));
+    fchownat(path: PathAt, user: Id, group: Id, flags: Flags)
+        => emulated(call.set_owner(&call.resolve_strictly(path, flags)?, user, group));
+    utime(path: Path, times: Ptr<[u64; 2]>) => emulated(call.set_times(path, times, Flags::NONE));
+    utimes(path: Path, times: Ptr<[Timeval; 2]>) => emulated(call.set_times(path, times, Flags::NONE));
+    futimesat(path: PathAt, times: Ptr<[Timeval; 2]>) => emulated(call.set_times(path, times, Flags::NONE));
+    utimensat(path: PathAt, times: Ptr<[Timespec; 2]>, flags: Flags) => emulated(call.set_times(path, times, flags));
+    getxattr | lgetxattr | fgetxattr | setxattr | lsetxattr | fsetxattr() => refused(EOPNOTSUPP, NO_EXTENDED);
+    listxattr | llistxattr | flistxattr | removexattr | lremovexattr | fremovexattr() => refused(EOPNOTSUPP, NO_EXTENDED);
 }
 
 "Open files" {
-    lseek(fd: Fd, offset: u64, whence: i32) => emulated(call.seek(fd, offset, whence).await);
-    getdents64(fd: Fd, entries: Span) [undigested] => emulated(call.read_directory(fd, entries).await);
+    lseek(fd: Fd, offset: u64, whence: i32) => emulated(call.seek(fd, offset, whence));
+    getdents(fd: Fd, entries: Span) [undigested] => emulated(call.read_directory(fd, entries, EntryFormat::Old));
+    getdents64(fd: Fd, entries: Span) [undigested] => emulated(call.read_directory(fd, entries, EntryFormat::Current));
     fsync(fd: Fd) [announced Sync(fd)] => emulated(call.sync(fd, SyncScope::All).await);
     fdatasync(fd: Fd) [announced Sync(fd)] => emulated(call.sync(fd, SyncScope::Data).await);
     sync() [announced Sync(WholeDisk)] => emulated(call.sync_all().await.or(Ok(0)));
     syncfs(fd: Fd) [announced Sync(WholeDisk)] => emulated(call.sync_file_system(fd).await);
+    truncate(path: Path, len: u64) [announced Resize(path)] => emulated(call.truncate(path, len).await);
     ftruncate(fd: Fd, len: u64) [announced Resize(fd)] => emulated(call.resize(fd, len).await);
     fallocate(fd: Fd, mode: Flags, offset: u64, len: u64) [announced Resize(fd)]
         => emulated(call.allocate(fd, mode, offset, len).await);
-    flock(fd: Fd, operation: Plain<Flags>) => emulated(call.flock(fd, operation).await);
-    fadvise64 | sync_file_range(fd: Fd, _offset: u64, _len: u64, _flags: Flags) => accepted(HINT, call.description(fd));
-    readahead(fd: Fd, _offset: u64, _len: u64) => accepted(HINT, call.description(fd));
-    fchmod(fd: Fd, _mode: Mode) => accepted(NO_ATTRIBUTES, call.description(fd));
-    fchown(fd: Fd, _user: u32, _group: u32) => accepted(NO_ATTRIBUTES, call.description(fd));
+    flock(fd: Fd, operation: Flags) => emulated(call.flock(fd, operation).await);
+    fadvise64 | sync_file_range(fd: Fd, _offset: u64, _len: u64, _flags: Flags) => accepted(HINT, call.check_hint(fd));
+    readahead(fd: Fd, _offset: u64, _len: u64) => accepted(HINT, call.check_hint(fd));
 }
 
 "Memory" {
     brk(_end: Ptr<u8>) => native;
-    mmap(range: Span, protection: Plain<Flags>, flags: Flags, fd: Fd, offset: u64)
+    mmap(range: Span, protection: Flags, flags: Flags, fd: Fd, offset: u64)
         [native if flags has MAP_ANONYMOUS] [undigested]
         => emulated(call.mmap(range, protection, flags, fd, offset).await);
     munmap(_range: Span) => native;
@@ -192,15 +247,24 @@ table! { |call|
     madvise(_range: Span, _advice: i32) => native;
     msync(range: Span, flags: Flags) [announced Sync(Mapped(range)) if flags has MS_SYNC]
         => emulated(call.msync(range, flags).await);
-    shmget(_key: i32, len: u64, flags: Flags) => emulated(call.create_segment(len, flags));
-    shmat(id: u32, _start: Ptr<u8>, _flags: Flags) [undigested] => emulated(call.attach_segment(id));
-    shmctl(_id: u32, command: i32, _status: Ptr<libc::shmid_ds>)
-        => accepted(LASTING_SEGMENT, memory::check_removal(command));
-    shmdt(_start: Ptr<u8>) => accepted(LASTING_SEGMENT);
-    mlock | munlock(_range: Span) => accepted(NO_SWAP);
-    mlockall(_flags: Plain<Flags>) => accepted(NO_SWAP);
-    membarrier(_command: i32, _flags: Plain<Flags>) => accepted(ONE_THREAD);
-    pkey_alloc(_flags: Plain<Flags>, _rights: u32) => refused(ENOSYS, OPTIONAL);
+    mlock | mlock2 | munlock(_range: Span) => accepted(NO_SWAP);
+    mlockall | munlockall() => accepted(NO_SWAP);
+    membarrier(_command: i32, _flags: Flags) => accepted(ONE_THREAD);
+    pkey_alloc(_flags: Flags, _rights: u32) => refused(ENOSYS, OPTIONAL);
+    get_mempolicy | set_mempolicy | mbind() => refused(ENOSYS, NO_NUMA);
+}
+
+"System V" {
+    shmget(key: i32, len: u64, flags: Flags) => emulated(call.find_segment(key, len, flags));
+    shmat(id: i32, start: Ptr<u8>, flags: Flags) [undigested] => emulated(call.attach_segment(id, start, flags));
+    shmdt(start: Ptr<u8>) => emulated(call.detach_segment(start));
+    shmctl(id: i32, command: i32, argument: Variadic) => emulated(call.control_segment(id, command, argument));
+    semget(key: i32, count: u32, flags: Flags) => emulated(call.find_semaphores(key, count, flags));
+    semop(id: i32, list: Array<ipc::SemaphoreOperation>) => emulated(call.operate_semaphores(id, list, None).await);
+    semtimedop(id: i32, list: Array<ipc::SemaphoreOperation>, timeout: TimespecPtr)
+        => emulated(call.operate_semaphores(id, list, call.after(timeout)?).await);
+    semctl(id: i32, index: u32, command: i32, argument: Variadic)
+        => emulated(call.control_semaphores(id, index, command, argument));
 }
 
 "Processes and threads" {
@@ -209,88 +273,136 @@ table! { |call|
     clone3(_arguments: Span) => refused(ENOSYS, OPTIONAL);
     fork() => emulated(call.fork(Flags::NONE).await);
     vfork() => emulated(call.fork(Flags(libc::CLONE_VM | libc::CLONE_VFORK)).await);
-    execve(path: Path, words: Ptr<Ptr<u8>>, environment: Ptr<Ptr<u8>>)
-        => emulated(call.exec(path, words, environment).await);
+    unshare | setns | ptrace() => refused(EPERM, PRIVILEGED);
+    execve(path: Path, words: Ptr<u64>, environment: Ptr<u64>) => emulated(call.exec(path, words, environment, Flags::NONE));
+    execveat(path: PathAt, words: Ptr<u64>, environment: Ptr<u64>, flags: Flags)
+        => emulated(call.exec(path, words, environment, flags));
     exit(status: i32) => emulated(call.exit_thread(status).await);
     exit_group(status: i32) => emulated(call.exit_process(status));
-    wait4(selector: Selector, status: Ptr<i32>, flags: Flags, usage: Ptr<libc::rusage>)
+    wait4(selector: Selector, status: Ptr<i32>, flags: Flags, usage: Ptr<machine::Usage>)
         => emulated(call.wait_for_child(selector, status, flags, usage).await);
-    waitid(kind: u32, id: Pid, record: Ptr<SignalRecord>, flags: Flags)
-        => emulated(call.wait_for_record(kind, id, record, flags).await);
+    waitid(kind: u32, id: i32, record: Ptr<SignalRecord>, flags: Flags, usage: Ptr<machine::Usage>)
+        => emulated(call.wait_for_record(kind, id, record, flags, usage).await);
+    pidfd_open(process: Pid, flags: Flags) => emulated(call.open_process(process, flags));
     set_tid_address(word: Ptr<i32>) => emulated(call.set_tid_address(word));
-    set_robust_list(_head: Span) => native;
+    set_robust_list(head: Span) => emulated(call.set_robust_list(head));
+    get_robust_list(thread: Pid, head: Ptr<u64>, len: Ptr<u64>) => emulated(call.robust_list(thread, head, len));
     arch_prctl(_option: i32, _argument: Variadic) => native;
     rseq(_area: Span) => refused(ENOSYS, OPTIONAL);
     gettid() => emulated(Ok(call.thread.id as u64));
     getpid() => emulated(Ok(call.thread.process.id as u64));
     getppid() => emulated(Ok(call.thread.process.parent.get() as u64));
-    getpgrp() => emulated(call.group_of(Pid::CALLER));
-    getpgid | getsid(process: Pid) => emulated(call.group_of(process));
-    setpgid(process: Pid, group: Pid) => emulated(call.set_group(process, group).map(|_| 0));
-    setsid() => emulated(call.set_group(Pid::CALLER, Pid::CALLER));
-    futex(word: Ptr<u32>, operation: FutexOperation, value: u32, limit: Variadic, other: Hidden<Ptr<u32>>, third: Hidden<u32>)
+    getpgrp() => emulated(Ok(call.thread.process.group() as u64));
+    getpgid(process: Pid) => emulated(Ok(call.named_process(process)?.group() as u64));
+    getsid(process: Pid) => emulated(Ok(call.named_process(process)?.state.borrow().session as u64));
+    setpgid(process: Pid, group: Pid) => emulated(call.set_group(process, group));
+    setsid() => emulated(call.start_session());
+    prctl(option: i32, argument: Variadic) => emulated(call.prctl(option, argument));
+    futex(word: Ptr<u32>, operation: FutexOperation, value: u32, limit: Variadic, other: Ptr<u32>, third: u32)
         [idle] => emulated(call.futex(word, operation, value, limit, other, third).await);
+}
+
+"Scheduling" {
     sched_yield() => emulated(call.yield_now().await);
+    sched_getscheduler(thread: Pid) => emulated(call.policy(thread));
+    sched_setscheduler(thread: Pid, policy: i32, priority: Ptr<i32>) => emulated(call.set_policy(thread, Some(policy), priority));
+    sched_getparam(thread: Pid, priority: Ptr<i32>) => emulated(call.static_priority(thread, priority));
+    sched_setparam(thread: Pid, priority: Ptr<i32>) => emulated(call.set_policy(thread, None, priority));
+    sched_get_priority_min(policy: i32) => emulated(Ok(*scheduling::priorities_of(policy)?.start() as u64));
+    sched_get_priority_max(policy: i32) => emulated(Ok(*scheduling::priorities_of(policy)?.end() as u64));
+    sched_getaffinity(thread: Pid, len: u32, set: Ptr<u8>) => emulated(call.affinity(thread, len, set));
+    sched_setaffinity(thread: Pid, len: u32, set: Ptr<u8>) => emulated(call.set_affinity(thread, len, set));
+    getcpu(core: Ptr<u32>, node: Ptr<u32>) => emulated(call.current_core(core, node));
+    getpriority(which: u32, id: Pid) => emulated(call.priority(which, id));
+    setpriority(which: u32, id: Pid, nice: i32) => emulated(call.set_priority(which, id, nice));
+    sched_getattr | sched_setattr | ioprio_get | ioprio_set() => refused(ENOSYS, OPTIONAL);
 }
 
 "Signals" {
     rt_sigaction(signal: SignalNumber, new: Ptr<SignalAction>, old: Ptr<SignalAction>)
         => emulated(call.set_action(signal, new, old));
-    rt_sigprocmask(how: i32, new: Ptr<SignalSet>, old: Ptr<SignalSet>, len: Hidden<u64>)
+    rt_sigprocmask(how: i32, new: Ptr<SignalSet>, old: Ptr<SignalSet>, len: u64)
         => emulated(call.set_mask(how, new, old, len));
     rt_sigpending(set: Ptr<SignalSet>) => emulated(call.pending_signals(set));
     rt_sigsuspend(mask: Ptr<SignalSet>) => emulated(call.masked(mask)?.pause().await);
-    rt_sigreturn() => native;
+    rt_sigreturn() => watched(call.return_from_handler());
     sigaltstack(_new: Ptr<libc::stack_t>, _old: Ptr<libc::stack_t>) => native;
     pause() => emulated(call.pause().await);
     rt_sigtimedwait(set: Ptr<SignalSet>, record: Ptr<SignalRecord>, timeout: TimespecPtr)
         => emulated(call.wait_for_signal(set, record, call.after(timeout)?).await);
+    signalfd(fd: Fd, set: Ptr<SignalSet>) => emulated(call.signalfd(fd, set, Flags::NONE));
     signalfd4(fd: Fd, set: Ptr<SignalSet>, _len: u64, flags: Flags) => emulated(call.signalfd(fd, set, flags));
-    kill(selector: Selector, signal: SignalNumber) => emulated(call.kill(selector, signal));
-    tkill(thread: Pid, signal: SignalNumber) => emulated(call.kill_thread(thread, signal));
-    tgkill(_process: Pid, thread: Pid, signal: SignalNumber) => emulated(call.kill_thread(thread, signal));
+    kill(selector: Selector, signal: SignalNumber) => emulated(call.kill(selector, call.plain_signal(signal, libc::SI_USER)));
+    tkill(thread: Pid, signal: SignalNumber) => emulated(call.kill_thread(None, thread, call.plain_signal(signal, libc::SI_TKILL)));
+    tgkill(process: Pid, thread: Pid, signal: SignalNumber)
+        => emulated(call.kill_thread(Some(process), thread, call.plain_signal(signal, libc::SI_TKILL)));
+    rt_sigqueueinfo(process: Pid, signal: SignalNumber, record: Ptr<SignalRecord>)
+        => emulated(call.kill(Selector(call.named_process(process)?.id), call.queued_signal(process, signal, record)?));
+    rt_tgsigqueueinfo(process: Pid, thread: Pid, signal: SignalNumber, record: Ptr<SignalRecord>)
+        => emulated(call.kill_thread(Some(process), thread, call.queued_signal(thread, signal, record)?));
+    pidfd_send_signal(fd: Fd, signal: SignalNumber, record: Ptr<SignalRecord>)
+        => emulated(call.kill_by_descriptor(fd, signal, record));
 }
 
 "Time" {
-    clock_gettime(clock: Clock, time: TimespecPtr) => emulated(call.put_time(time, call.clock(clock)));
-    gettimeofday(time: TimevalPtr, zone: Ptr<time::Timezone>) => emulated(call.time_of_day(time, zone));
-    time(seconds: Ptr<u64>) => emulated(call.seconds(seconds));
-    clock_getres(_clock: Clock, resolution: TimespecPtr) => emulated(call.put_time(resolution, 1));
+    clock_gettime(clock: Clock, time: TimespecPtr) [reads clock] => emulated(call.read_clock(clock, time));
+    gettimeofday(time: TimevalPtr, zone: Ptr<time::Timezone>) [reads clock] => emulated(call.time_of_day(time, zone));
+    time(seconds: Ptr<u64>) [reads clock] => emulated(call.seconds(seconds));
+    clock_getres(clock: Clock, resolution: TimespecPtr) => emulated(call.clock(clock).map(|_| call.put_time(resolution, 1))?);
+    clock_settime | settimeofday() => refused(EPERM, PRIVILEGED);
     nanosleep(time: TimespecPtr, left: Ptr<Timespec>) [idle]
         => emulated(call.sleep(Clock::MONOTONIC, Flags::NONE, time, left).await);
     clock_nanosleep(clock: Clock, flags: Flags, time: TimespecPtr, left: Ptr<Timespec>) [idle]
         => emulated(call.sleep(clock, flags, time, left).await);
-    alarm(seconds: u32) => emulated(call.alarm(seconds));
-    setitimer(which: i32, new: Ptr<TimerSetting<Timeval>>, old: Ptr<TimerSetting<Timeval>>)
-        => emulated(call.set_interval_timer(which, new, old));
-    timerfd_create(clock: Clock, flags: Flags) => emulated(call.create_timer(clock, flags));
-    timerfd_settime(fd: Fd, flags: Flags, new: Ptr<TimerSetting<Timespec>>, old: Ptr<TimerSetting<Timespec>>)
-        => emulated(call.set_timer(fd, flags, new, old));
 }
 
-"The machine and the user" {
-    getuid | geteuid | getgid | getegid() => emulated(Ok(USER_ID));
-    getresuid | getresgid(real: Ptr<u32>, effective: Ptr<u32>, saved: Ptr<u32>)
-        => emulated(call.put_user_ids([real, effective, saved]));
-    getgroups(_count: i32, _list: Ptr<u32>) => emulated(Ok(0));
-    capget(_header: Ptr<()>, _data: Ptr<()>) => refused(ENOSYS, OPTIONAL);
-    sched_getscheduler(_process: Pid) => emulated(Ok(libc::SCHED_OTHER as u64));
-    sched_getparam(_process: Pid, settings: Ptr<libc::sched_param>) => emulated(call.put_zeros(settings));
-    sched_getaffinity(_process: Pid, _len: u32, set: Ptr<u64>) => emulated(call.affinity(set));
-    sched_setaffinity(_process: Pid, _len: u32, _set: Ptr<u64>) => accepted(ONE_THREAD);
-    getpriority(_which: i32, _id: Pid) => emulated(Ok(20));
-    setpriority(_which: i32, _id: Pid, _priority: i32) => accepted(ONE_THREAD);
+"Timers" {
+    alarm(seconds: u32) => emulated(call.alarm(seconds));
+    getitimer(which: i32, old: Ptr<TimerSetting<Timeval>>) => emulated(call.read_timer(&*call.interval_timer(which)?, old));
+    setitimer(which: i32, new: Ptr<TimerSetting<Timeval>>, old: Ptr<TimerSetting<Timeval>>)
+        => emulated(call.set_interval_timer(which, new, old));
+    timer_create(clock: Clock, event: Ptr<SignalEvent>, id: Ptr<i32>) => emulated(call.create_timer(clock, event, id));
+    timer_gettime(id: i32, old: Ptr<TimerSetting<Timespec>>) => emulated(call.read_timer(&call.posix_timer(id)?.timer, old));
+    timer_settime(id: i32, flags: Flags, new: Ptr<TimerSetting<Timespec>>, old: Ptr<TimerSetting<Timespec>>)
+        => emulated(call.set_timer(&call.posix_timer(id)?.timer, flags, new, old));
+    timer_getoverrun(id: i32) => emulated(Ok(call.posix_timer(id)?.overruns.get().into()));
+    timer_delete(id: i32) => emulated(call.delete_timer(id));
+    timerfd_create(clock: Clock, flags: Flags) => emulated(call.create_timer_file(clock, flags));
+    timerfd_gettime(fd: Fd, old: Ptr<TimerSetting<Timespec>>) => emulated(call.read_timer_file(fd, old));
+    timerfd_settime(fd: Fd, flags: Flags, new: Ptr<TimerSetting<Timespec>>, old: Ptr<TimerSetting<Timespec>>)
+        => emulated(call.set_timer_file(fd, flags, new, old));
+}
+
+"Users and groups" {
+    getuid() => emulated(Ok(call.ids(User).real.into()));
+    getgid() => emulated(Ok(call.ids(Group).real.into()));
+    // The other two return the id that the file system has used, and report no error.
+    geteuid | setfsuid() => emulated(Ok(call.ids(User).effective.into()));
+    getegid | setfsgid() => emulated(Ok(call.ids(Group).effective.into()));
+    getresuid(real: Ptr<u32>, effective: Ptr<u32>, saved: Ptr<u32>) => emulated(call.put_ids(User, [real, effective, saved]));
+    getresgid(real: Ptr<u32>, effective: Ptr<u32>, saved: Ptr<u32>) => emulated(call.put_ids(Group, [real, effective, saved]));
+    setuid(id: Id) => emulated(call.set_effective_id(User, id));
+    setgid(id: Id) => emulated(call.set_effective_id(Group, id));
+    setreuid(real: Id, effective: Id) => emulated(call.set_ids(User, [real, effective, Id::UNCHANGED]));
+    setregid(real: Id, effective: Id) => emulated(call.set_ids(Group, [real, effective, Id::UNCHANGED]));
+    setresuid(real: Id, effective: Id, saved: Id) => emulated(call.set_ids(User, [real, effective, saved]));
+    setresgid(real: Id, effective: Id, saved: Id) => emulated(call.set_ids(Group, [real, effective, saved]));
+    getgroups(room: i32, _list: Ptr<u32>) => emulated(if room < 0 { Err(Errno::EINVAL.into()) } else { Ok(0) });
+    setgroups(_count: i32, _list: Ptr<u32>) => emulated(Err(Errno::EPERM.into()));
+    capget(header: Ptr<u32>, sets: Ptr<u32>) => emulated(call.capabilities(header, sets));
+    capset(header: Ptr<u32>, sets: Ptr<u32>) => emulated(call.set_capabilities(header, sets));
     umask(mask: Mode) => emulated(call.umask(mask));
+}
+
+"The machine" {
     uname(names: Ptr<machine::SystemNames>) => emulated(call.uname(names));
+    sethostname() => refused(EPERM, PRIVILEGED);
     sysinfo(facts: Ptr<machine::SysInfo>) => emulated(call.sysinfo(facts));
-    getrusage(_who: i32, usage: Ptr<libc::rusage>) => emulated(call.put_zeros(usage));
-    times(usage: Ptr<libc::tms>) => emulated(call.times(usage));
-    getcpu(core: Ptr<u32>, node: Ptr<u32>) => emulated(call.put(core, 0).and(call.put(node, 0)));
-    getrandom(buffer: Buffer, _flags: Flags) => emulated(call.random(buffer));
-    getrlimit(resource: u32, old: Ptr<Limit>) => emulated(call.limit(resource, Ptr::NULL, old));
-    setrlimit(resource: u32, new: Ptr<Limit>) => emulated(call.limit(resource, new, Ptr::NULL));
-    prlimit64(_process: Pid, resource: u32, new: Ptr<Limit>, old: Ptr<Limit>)
-        => emulated(call.limit(resource, new, old));
-    prctl(option: i32, _argument: Variadic) => emulated(call.prctl(option));
+    getrusage(who: i32, usage: Ptr<machine::Usage>) [reads clock] => emulated(call.usage(who, usage));
+    times(usage: Ptr<machine::Times>) [reads clock] => emulated(call.times(usage));
+    getrandom(buffer: Buffer, flags: Flags) => emulated(call.random(buffer, flags));
+    getrlimit(resource: u32, old: Ptr<Limit>) => emulated(call.limit(Pid::CALLER, resource, Ptr::NULL, old));
+    setrlimit(resource: u32, new: Ptr<Limit>) => emulated(call.limit(Pid::CALLER, resource, new, Ptr::NULL));
+    prlimit64(process: Pid, resource: u32, new: Ptr<Limit>, old: Ptr<Limit>) => emulated(call.limit(process, resource, new, old));
 }
 }

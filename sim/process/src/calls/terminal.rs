@@ -52,7 +52,7 @@ impl Call<'_> {
         request: TerminalRequest,
         argument: Variadic,
     ) -> Reply {
-        if !matches!(object, Object::Writer(pipe) if pipe.is_terminal()) {
+        if !matches!(object, Object::Pipe { end, .. } if end.pipe.is_terminal.get()) {
             return Err(Errno::ENOTTY.into());
         }
         match request {

@@ -1,5 +1,7 @@
 //! Advisory locks on one file (fcntl(2) and flock(2)).
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::ops::Range;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -34,20 +36,54 @@ impl LockTable {
     }
 
     /// Replaces the owner's locks on the same bytes. The lock must have no conflict.
-    pub(crate) fn lock(&mut self, lock: Lock) {
+    pub(crate) fn lock(&mut self, mut lock: Lock) {
         self.unlock(lock.owner, lock.bytes.clone());
+        // `F_GETLK` reports adjacent locks of one kind as one.
+        let Range { start, end } = lock.bytes;
+        let Lock { owner, is_exclusive, .. } = lock;
+        let is_adjacent = |held: &Lock| held.bytes.end == start || held.bytes.start == end;
+        for held in self
+            .0
+            .extract_if(.., |it| it.owner == owner && it.is_exclusive == is_exclusive && is_adjacent(it))
+        {
+            lock.bytes = lock.bytes.start.min(held.bytes.start)..lock.bytes.end.max(held.bytes.end);
+        }
         self.0.push(lock);
     }
 
-    pub(crate) fn unlock(&mut self, owner: LockOwner, bytes: Range<u64>) {
-        for held in Vec::from_iter(self.0.extract_if(.., |held| held.owner == owner)) {
+    /// Returns whether the owner had a lock on the file.
+    pub(crate) fn unlock(&mut self, owner: LockOwner, bytes: Range<u64>) -> bool {
+        let own = Vec::from_iter(self.0.extract_if(.., |held| held.owner == owner));
+        for held in &own {
             let parts = [
                 held.bytes.start..held.bytes.end.min(bytes.start),
                 held.bytes.start.max(bytes.end)..held.bytes.end,
             ];
-            self.0.extend(
-                parts.into_iter().filter(|part| !part.is_empty()).map(|bytes| Lock { bytes, ..held }),
-            );
+            let kept = parts.into_iter().filter(|part| !part.is_empty());
+            self.0.extend(kept.map(|bytes| Lock { bytes, ..*held }));
         }
+        !own.is_empty()
+    }
+}
+
+/// For each thread that waits for a record lock: its process, and the one that holds the lock.
+#[derive(Default)]
+pub(crate) struct LockWaits(RefCell<BTreeMap<i32, (i32, i32)>>);
+
+impl LockWaits {
+    /// Notes a wait, unless it would close a cycle (`posix_locks_deadlock` in `fs/locks.c`). Returns whether it did.
+    pub(crate) fn begin(&self, thread: i32, process: i32, holder: i32) -> bool {
+        let mut waits = self.0.borrow_mut();
+        let awaited_by =
+            |id: &i32| waits.values().find(|(waiter, _)| waiter == id).map(|(_, holder)| *holder);
+        if std::iter::successors(Some(holder), awaited_by).take(waits.len() + 1).any(|id| id == process) {
+            return false;
+        }
+        waits.insert(thread, (process, holder));
+        true
+    }
+
+    pub(crate) fn end(&self, thread: i32) {
+        self.0.borrow_mut().remove(&thread);
     }
 }

@@ -10,6 +10,7 @@ use std::ops::Range;
 use std::os::unix::fs::{FileExt, MetadataExt};
 use std::rc::Rc;
 
+use nix::fcntl::{FallocateFlags, fallocate};
 use nix::sys::memfd::{MFdFlags, memfd_create};
 use nix::unistd::{Whence, lseek};
 use sim::SimFile;
@@ -76,4 +77,10 @@ impl Mirror {
         part.truncate(len);
         (len > 0).then_some((start, part))
     }
+}
+
+/// Zeroes a range of a real file in memory.
+pub(super) fn punch_hole(file: &File, bytes: Range<u64>) -> nix::Result<()> {
+    let mode = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+    fallocate(file, mode, bytes.start as i64, (bytes.end - bytes.start) as i64)
 }

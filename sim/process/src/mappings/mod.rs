@@ -15,11 +15,15 @@ mod traps;
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
+use std::ops::Range;
+use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
+use sim::SyncScope;
+
 pub(crate) use self::traps::StoreTraps;
-use crate::files::{Mirror, VolumeFile, WHOLE_FILE};
+use crate::files::{Entry, Mirror, StoredFile, WHOLE_FILE};
 use crate::kernel::Kernel;
 use crate::trace::Region;
 
@@ -28,12 +32,18 @@ const COLLECTION_PERIOD: Duration = Duration::from_secs(1);
 const RELEASE_BATCH: usize = 64;
 
 pub(crate) struct MappedFile {
-    pub(crate) path: String,
-    pub(crate) file: VolumeFile,
+    pub(crate) entry: Rc<Entry>,
+    pub(crate) file: StoredFile,
     pub(crate) mirror: Rc<Mirror>,
     /// Whether it was shared through a descriptor that may write. Linux treats other mappings as private, so `msync`
     /// skips them (`do_mmap` in `mm/mmap.c`).
     pub(crate) is_shared: bool,
+}
+
+impl MappedFile {
+    pub(crate) fn new(entry: &Rc<Entry>, file: &StoredFile, is_shared: bool) -> nix::Result<Self> {
+        Ok(Self { entry: Rc::clone(entry), file: file.clone(), mirror: file.ensure_mirror()?, is_shared })
+    }
 }
 
 #[derive(Default)]
@@ -41,6 +51,8 @@ pub(crate) struct Mappings {
     /// In the order of their first mapping. The host's inodes would give an order that differs between runs.
     files: RefCell<Vec<Rc<MappedFile>>>,
     is_collecting: Cell<bool>,
+    /// How many files were left by the latest release.
+    kept: Cell<usize>,
     /// Counts the syncs after which a mapped file had stuck pages.
     stuck_syncs: Cell<u64>,
 }
@@ -62,6 +74,14 @@ impl Mappings {
             .cloned()
     }
 
+    /// The path of the file whose mirror a region shows.
+    pub(crate) fn path_of(&self, region: &Region) -> Option<PathBuf> {
+        let files = self.files.borrow();
+        let mapped =
+            files.iter().find(|mapped| region.is_of_supervisor() && mapped.mirror.inode == region.inode)?;
+        Some(mapped.entry.shown_path())
+    }
+
     pub(crate) fn collect_stores(&self) {
         for mapped in self.files.borrow().iter().filter(|mapped| mapped.file.is_on_disk()) {
             mapped.file.collect_stores(WHOLE_FILE);
@@ -75,36 +95,47 @@ impl Mappings {
         }
     }
 
-    /// Returns whether the file is new.
-    fn insert(&self, mapped: MappedFile) -> bool {
+    fn insert(&self, mapped: MappedFile) {
         let mut files = self.files.borrow_mut();
-        let Some(known) = files.iter_mut().find(|known| known.mirror.inode == mapped.mirror.inode) else {
-            files.push(Rc::new(mapped));
-            return true;
-        };
-        // Each opening learns of a failed sync once, so `msync` should use the latest.
-        if mapped.is_shared {
-            *known = Rc::new(mapped);
+        match files.iter_mut().find(|known| known.mirror.inode == mapped.mirror.inode) {
+            // Each opening learns of a failed sync once, so `msync` should use the latest.
+            Some(known) if mapped.is_shared => *known = Rc::new(mapped),
+            Some(_) => {}
+            None => files.push(Rc::new(mapped)),
         }
-        false
     }
 }
 
 impl Kernel {
-    /// Registers a file that a guest has just mapped.
+    /// Registers a file that a guest is about to map or run.
     pub(crate) fn add_mapping(self: &Rc<Self>, mapped: MappedFile) {
-        let is_new = self.mappings.insert(mapped);
-        if is_new && self.mappings.files.borrow().len().is_multiple_of(RELEASE_BATCH) {
-            self.release_unmapped();
-        }
+        self.mappings.insert(mapped);
         if !self.mappings.is_collecting.replace(true) {
             drop(program::spawn(collect_periodically(Rc::downgrade(self))));
         }
     }
 
+    /// Releases the unused mirrors if there are many new ones. No mirror may be on its way into a guest.
+    pub(crate) fn limit_mirrors(&self) {
+        if self.mappings.files.borrow().len() >= self.mappings.kept.get() + RELEASE_BATCH {
+            self.release_unmapped();
+        }
+    }
+
+    pub(crate) async fn sync_range(
+        &self,
+        file: &StoredFile,
+        bytes: Range<u64>,
+        scope: SyncScope,
+    ) -> nix::Result<()> {
+        let synced = file.sync(bytes, scope).await;
+        self.mappings.after_sync();
+        synced
+    }
+
     /// Brings the space of a full disk up to date. A removed file frees its own once it is unmapped.
     pub(crate) fn settle_space(&self) {
-        if !self.mappings.is_empty() && self.files.disk().space_left().is_some() {
+        if !self.mappings.is_empty() && self.files.disk.space_left().is_some() {
             self.release_unmapped();
         }
     }
@@ -116,6 +147,7 @@ impl Kernel {
         let in_use = BTreeSet::from_iter(regions.filter(Region::is_of_supervisor).map(|region| region.inode));
         let mut files = self.mappings.files.borrow_mut();
         files.retain(|mapped| in_use.contains(&mapped.mirror.inode) || !mapped.file.release_mirror());
+        self.mappings.kept.set(files.len());
     }
 }
 

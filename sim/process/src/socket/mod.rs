@@ -1,325 +1,322 @@
-//! A guest's sockets. Those of the internet are [`program::net`], which is the one model of TCP and UDP. Unix sockets are
-//! two pipes.
+//! A guest's sockets, as on Linux 6.1. Those of the internet run on [`program::net`], which is the one model of TCP and UDP.
 //!
-//! *Not modelled:* IPv6, Unix datagrams, ancillary data, and the choice of a connection's source port. Options are stored,
-//! but only the timeouts have an effect.
+//! Each kind implements [`Socket`], and no method waits: it fails with `EAGAIN`, and the machine's [`Changes`] tell when to
+//! try again.
+//!
+//! *Not modelled:* IPv6 beyond loopback, broadcast and multicast, urgent data, error queues, and the collection of Unix
+//! sockets that only messages in each other's queues keep open.
 
-mod internet;
+mod connection;
+mod endpoint;
+mod interfaces;
+mod name;
 mod netlink;
+mod options;
+mod ports;
+mod tcp;
+mod udp;
 mod unix;
+mod unix_queue;
 
 use std::cell::{Cell, RefCell};
-use std::collections::{BTreeMap, VecDeque};
-use std::net::{IpAddr, Ipv4Addr, SocketAddrV4};
+use std::ops::Range;
 use std::rc::Rc;
 
+use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
-use program::net::{SocketStatus, TcpListener, TcpStream, UdpSocket};
+use program::Node;
 
-use self::internet::{ANYWHERE, errno};
-pub(crate) use self::unix::UnixNames;
+pub(crate) use self::interfaces::Interface;
+pub(crate) use self::name::SocketName;
+use self::netlink::NetlinkSocket;
+pub(crate) use self::options::{Options, Setting};
+use self::ports::Ports;
+use self::tcp::TcpSocket;
+use self::udp::UdpSocket;
+use self::unix::AbstractNames;
+pub(crate) use self::unix::UnixSocket;
 use crate::changes::Changes;
-use crate::pipe::{Reader, Writer};
+use crate::descriptor::Description;
+use crate::files::Caller;
 
 /// `net.core.somaxconn`.
 pub(crate) const BACKLOG_MAX: usize = 4096;
+/// `net.ipv4.ip_local_port_range`. It ends where the ports of [`program::net`] begin.
+pub(crate) const EPHEMERAL_PORTS: Range<u16> = 32_768..49_152;
 
+/// The names that the sockets of one machine have taken.
+pub(crate) struct Network {
+    tcp_ports: Rc<Ports>,
+    udp_ports: Rc<Ports>,
+    abstract_names: AbstractNames,
+}
+
+impl Network {
+    pub(crate) fn new(node: &Node) -> Self {
+        Self {
+            tcp_ports: Rc::new(Ports::new(node)),
+            udp_ports: Rc::new(Ports::new(node)),
+            abstract_names: AbstractNames::default(),
+        }
+    }
+}
+
+/// The arguments of socket(2), without flags and with the default protocol filled in.
+#[derive(Clone, Copy)]
+pub(crate) struct Class {
+    pub(crate) family: i32,
+    pub(crate) kind: i32,
+    pub(crate) protocol: i32,
+}
+
+impl Class {
+    pub(crate) fn is_internet(self) -> bool {
+        matches!(self.family, libc::AF_INET | libc::AF_INET6)
+    }
+
+    pub(crate) fn is_stream(self) -> bool {
+        self.kind == libc::SOCK_STREAM
+    }
+
+    pub(crate) fn is_tcp(self) -> bool {
+        self.is_internet() && self.is_stream()
+    }
+
+    /// Makes a socket of this class.
+    pub(crate) fn open(self, caller: &Caller<'_>) -> Rc<dyn Socket> {
+        let common = Common::new(self, caller);
+        match self.family {
+            libc::AF_UNIX => UnixSocket::new(common),
+            libc::AF_NETLINK => Rc::new(NetlinkSocket::new(common)),
+            _ if self.is_stream() => TcpSocket::new(common, &caller.kernel.network.tcp_ports),
+            _ => Rc::new(UdpSocket::new(common, &caller.kernel.network.udp_ports)),
+        }
+    }
+}
+
+/// The states of `include/net/tcp_states.h` that a program can see here. Linux uses them for all sockets.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Protocol {
-    Tcp,
-    Udp,
-    Unix,
-    Netlink,
+pub(crate) enum State {
+    Established = 1,
+    SynSent = 2,
+    FinWait2 = 5,
+    Closed = 7,
+    CloseWait = 8,
+    Listening = 10,
 }
 
-#[derive(Clone, PartialEq, Eq)]
-pub(crate) enum SocketName {
-    Internet(SocketAddrV4),
-    /// An absolute path, or an abstract name with its leading zero. It is empty for a socket without a name.
-    Unix(String),
-    /// That of the kernel, and of each socket that talks to it.
-    Netlink,
+/// `struct ucred` of `include/linux/socket.h`.
+#[derive(Clone, Copy, PartialEq, Eq, Pod, Zeroable)]
+#[repr(C)]
+pub(crate) struct Identity {
+    pub(crate) process: i32,
+    pub(crate) user: u32,
+    pub(crate) group: u32,
 }
 
-enum State {
-    Fresh,
-    Bound(TcpListener),
-    Listening(TcpListener),
-    Connecting,
-    Stream(TcpStream),
-    Datagrams(Rc<UdpSocket>),
-    UnixListening(VecDeque<Rc<Socket>>),
-    UnixStream(Reader, Writer),
-    /// The kernel's unread answers.
-    Netlink(VecDeque<Vec<u8>>),
+impl Identity {
+    /// What a message tells about its sender (unix(7)).
+    pub(crate) fn real(caller: &Caller<'_>) -> Self {
+        let credentials = caller.credentials();
+        Self { process: caller.process_id(), user: credentials.user.real, group: credentials.group.real }
+    }
+
+    /// What `SO_PEERCRED` tells.
+    pub(crate) fn effective(caller: &Caller<'_>) -> Self {
+        let credentials = caller.credentials();
+        Self {
+            process: caller.process_id(),
+            user: credentials.user.effective,
+            group: credentials.group.effective,
+        }
+    }
 }
 
-pub(crate) struct Socket {
-    pub(crate) protocol: Protocol,
-    pub(crate) local: RefCell<SocketName>,
-    pub(crate) peer: RefCell<Option<SocketName>>,
-    /// By level and name.
-    pub(crate) options: RefCell<BTreeMap<(i32, i32), Vec<u8>>>,
-    /// Why connecting has failed, until a call has reported that.
-    connect_error: Cell<Option<Errno>>,
-    /// Connecting has begun, and no call has reported its success.
-    owes_result: Cell<bool>,
-    is_shut_for_reading: Cell<bool>,
-    state: RefCell<State>,
+/// What goes with the bytes that a call sends.
+#[derive(Default)]
+pub(crate) struct Envelope {
+    pub(crate) to: Option<SocketName>,
+    /// `SCM_RIGHTS`. The first bytes that leave take them along.
+    pub(crate) rights: RefCell<Vec<Rc<Description>>>,
+    /// `SCM_CREDENTIALS`.
+    pub(crate) identity: Option<Identity>,
+}
+
+/// Ancillary data other than descriptors (cmsg(3)).
+pub(crate) struct Ancillary {
+    pub(crate) level: i32,
+    pub(crate) kind: i32,
+    pub(crate) data: Vec<u8>,
+}
+
+/// What a call receives.
+#[derive(Default)]
+pub(crate) struct Received {
+    pub(crate) bytes: Vec<u8>,
+    /// How many bytes of a datagram did not fit.
+    pub(crate) cut: usize,
+    pub(crate) sender: Option<SocketName>,
+    pub(crate) ancillary: Vec<Ancillary>,
+    pub(crate) rights: Vec<Rc<Description>>,
+}
+
+impl Received {
+    fn datagram(mut bytes: Vec<u8>, room: usize, sender: Option<SocketName>) -> Self {
+        let cut = bytes.len().saturating_sub(room);
+        bytes.truncate(room);
+        Self { bytes, cut, sender, ..Self::default() }
+    }
+}
+
+/// The directions that `shutdown` closes.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Directions {
+    pub(crate) reading: bool,
+    pub(crate) writing: bool,
+}
+
+/// What every socket has.
+pub(crate) struct Common {
+    pub(crate) options: Options,
+    /// The user who made it.
+    pub(crate) owner: u32,
+    shut: Cell<Directions>,
+    /// The next call reports it.
+    error: Cell<Option<Errno>>,
     edges: Cell<u64>,
     changes: Changes,
 }
 
-impl Socket {
-    pub(crate) fn new(protocol: Protocol, changes: &Changes) -> Rc<Self> {
-        let local = match protocol {
-            Protocol::Unix => SocketName::Unix(String::new()),
-            Protocol::Netlink => SocketName::Netlink,
-            Protocol::Tcp | Protocol::Udp => {
-                SocketName::Internet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0))
-            }
-        };
-        let (peer, options, connect_error, owes_result, is_shut_for_reading, edges) = Default::default();
-        let (local, state, changes) = (RefCell::new(local), RefCell::new(State::Fresh), changes.clone());
-        Rc::new(Self {
-            protocol,
-            local,
-            peer,
+impl Common {
+    fn new(class: Class, caller: &Caller<'_>) -> Self {
+        Self::with(Options::new(class), Identity::effective(caller).user, &caller.kernel.changes)
+    }
+
+    fn with(options: Options, owner: u32, changes: &Changes) -> Self {
+        Self {
             options,
-            connect_error,
-            owes_result,
-            is_shut_for_reading,
-            state,
-            edges,
-            changes,
-        })
+            owner,
+            shut: Cell::default(),
+            error: Cell::new(None),
+            edges: Cell::new(0),
+            changes: changes.clone(),
+        }
+    }
+
+    /// The start of a socket that this listener accepts.
+    fn inherit(&self) -> Self {
+        Self::with(self.options.clone(), self.owner, &self.changes)
     }
 
     fn changed(&self) {
-        self.edges.set(self.edges.get() + 1);
+        self.edges.update(|edges| edges + 1);
         self.changes.announce();
     }
 
-    fn enter(&self, state: State) {
-        // The count must not fall when the old state's own events no longer add to it.
-        self.edges.set(self.edges());
-        self.state.replace(state);
+    fn shut_down(&self, added: Directions) {
+        self.shut.update(|shut| Directions {
+            reading: shut.reading || added.reading,
+            writing: shut.writing || added.writing,
+        });
         self.changed();
     }
 
-    fn is_fresh(&self) -> bool {
-        matches!(*self.state.borrow(), State::Fresh)
+    pub(crate) fn is_shut_for_reading(&self) -> bool {
+        self.shut.get().reading
     }
 
-    pub(crate) async fn bind(self: &Rc<Self>, name: SocketName, unix_names: &UnixNames) -> nix::Result<()> {
-        match (self.protocol, name) {
-            _ if !self.is_fresh() => Err(Errno::EINVAL),
-            (Protocol::Tcp, SocketName::Internet(address)) => self.bind_tcp(address),
-            (Protocol::Udp, SocketName::Internet(address)) => self.bind_udp(address).await,
-            (Protocol::Unix, SocketName::Unix(name)) => self.bind_unix(name, unix_names),
-            (Protocol::Netlink, SocketName::Netlink) => Ok(()),
-            _ => Err(Errno::EAFNOSUPPORT),
-        }
+    fn report_error(&self) -> nix::Result<()> {
+        self.error.take().map_or(Ok(()), Err)
     }
 
-    pub(crate) fn listen(&self, backlog: usize) -> nix::Result<()> {
-        if self.protocol == Protocol::Tcp && self.is_fresh() {
-            self.bind_tcp(ANYWHERE)?;
-        }
-        let (state, result) = match self.state.replace(State::Fresh) {
-            State::Bound(listener) | State::Listening(listener) => {
-                listener.listen(backlog.min(BACKLOG_MAX));
-                (State::Listening(listener), Ok(()))
-            }
-            State::Fresh if self.protocol == Protocol::Unix => {
-                (State::UnixListening(VecDeque::new()), Ok(()))
-            }
-            state @ State::UnixListening(_) => (state, Ok(())),
-            state => {
-                (state, Err(if self.protocol == Protocol::Udp { Errno::EOPNOTSUPP } else { Errno::EINVAL }))
-            }
-        };
-        self.state.replace(state);
-        result
-    }
-
-    pub(crate) fn accept(&self) -> nix::Result<Rc<Self>> {
-        match &mut *self.state.borrow_mut() {
-            State::UnixListening(queue) => queue.pop_front().ok_or(Errno::EAGAIN),
-            State::Listening(listener) => {
-                let (stream, socket) =
-                    (listener.try_accept().map_err(errno)?, Self::new(Protocol::Tcp, &self.changes));
-                socket.attach(stream);
-                Ok(socket)
-            }
-            _ => Err(Errno::EINVAL),
-        }
-    }
-
-    /// Connects, or begins to. It then fails with `EINPROGRESS`, and [`Socket::connected`] has the result.
-    pub(crate) async fn connect(
-        self: &Rc<Self>,
-        name: SocketName,
-        unix_names: &UnixNames,
-    ) -> nix::Result<()> {
-        match *self.state.borrow() {
-            State::Connecting => return Err(Errno::EALREADY),
-            State::Fresh | State::Bound(_) | State::Datagrams(_) => self.connected()?,
-            State::Stream(_) if self.owes_result.get() => return self.connected(),
-            _ => return Err(Errno::EISCONN),
-        }
-        match (self.protocol, name) {
-            (Protocol::Tcp, SocketName::Internet(address)) => self.connect_tcp(address),
-            (Protocol::Udp, SocketName::Internet(address)) => self.connect_udp(address).await,
-            (Protocol::Unix, SocketName::Unix(name)) => self.connect_unix(name, unix_names),
-            _ => Err(Errno::EAFNOSUPPORT),
-        }
-    }
-
-    /// The result of connecting, or `EAGAIN` while that goes on.
-    pub(crate) fn connected(&self) -> nix::Result<()> {
-        match *self.state.borrow() {
-            State::Connecting => Err(Errno::EAGAIN),
-            _ => {
-                self.owes_result.set(false);
-                self.connect_error.take().map_or(Ok(()), Err)
-            }
-        }
-    }
-
-    /// `SO_ERROR`.
-    pub(crate) fn take_error(&self) -> Option<Errno> {
-        match &*self.state.borrow() {
-            State::Stream(stream) => stream.take_pending_error().map(|kind| errno(kind.into())),
-            State::Datagrams(socket) if socket.status().has_error => {
-                socket.try_receive(true).err().map(errno)
-            }
-            _ => self.connect_error.take(),
-        }
-    }
-
-    pub(crate) fn is_listening(&self) -> bool {
-        matches!(*self.state.borrow(), State::Listening(_) | State::UnixListening(_))
-    }
-
-    /// Returns up to `len` bytes, and the sender of a datagram. The rest of a longer datagram is lost.
-    pub(crate) fn receive(&self, len: usize, peeks: bool) -> nix::Result<(Vec<u8>, Option<SocketName>)> {
-        if let State::Netlink(answers) = &mut *self.state.borrow_mut() {
-            let mut bytes =
-                if peeks { answers.front().cloned() } else { answers.pop_front() }.ok_or(Errno::EAGAIN)?;
-            bytes.truncate(len);
-            return Ok((bytes, Some(SocketName::Netlink)));
-        }
-        match &*self.state.borrow() {
-            State::UnixStream(reader, _) => Ok((reader.read(len, peeks)?, None)),
-            State::Stream(stream) => {
-                let waiting = stream.status().waiting;
-                if waiting.is_none() && self.is_shut_for_reading.get() {
-                    return Ok((Vec::new(), None));
-                }
-                // A buffer of one byte tells "nothing yet" from the end of the stream.
-                let mut bytes = vec![0; len.min(waiting.unwrap_or(1))];
-                let read = stream.try_receive(&mut bytes, peeks).map_err(errno)?;
-                bytes.truncate(read);
-                Ok((bytes, None))
-            }
-            State::Datagrams(socket) => {
-                let (mut bytes, sender) = socket.try_receive(peeks).map_err(errno)?;
-                bytes.truncate(len);
-                Ok((bytes, Some(sender.into())))
-            }
-            State::Fresh if self.protocol == Protocol::Udp => Err(Errno::EAGAIN),
-            _ => self.connected().and(Err(Errno::ENOTCONN)),
-        }
-    }
-
-    /// Sends the kernel a request. `own` is the machine's address.
-    pub(crate) fn ask_kernel(&self, request: &[u8], own: IpAddr) -> nix::Result<()> {
-        let IpAddr::V4(own) = own else { return Err(Errno::EAFNOSUPPORT) };
-        netlink::answer(request, own).map(|answers| self.enter(State::Netlink(answers.into())))
-    }
-
-    /// Writes to a stream as much as fits.
-    pub(crate) fn send(&self, bytes: &[u8]) -> nix::Result<usize> {
-        match &*self.state.borrow() {
-            State::UnixStream(_, writer) => writer.write(bytes),
-            State::Stream(stream) => stream.try_send(bytes).map_err(errno),
-            _ if self.protocol == Protocol::Unix => Err(Errno::ENOTCONN),
-            _ => self.connected().and(Err(Errno::EPIPE)),
-        }
-    }
-
-    pub(crate) fn shut_down(&self, how: i32) -> nix::Result<()> {
-        if self.is_listening() {
-            self.enter(State::Fresh);
-            return Ok(());
-        }
-        let (reading, writing) = (how != libc::SHUT_WR, how != libc::SHUT_RD);
-        match &*self.state.borrow() {
-            State::UnixStream(reader, writer) => {
-                reading.then(|| reader.close());
-                writing.then(|| writer.close());
-            }
-            State::Stream(stream) if writing => stream.finish_sending(),
-            State::Stream(_) => {}
-            _ => return Err(Errno::ENOTCONN),
-        }
-        self.is_shut_for_reading.update(|was| was || reading);
-        self.changed();
-        Ok(())
-    }
-
-    fn status(&self) -> SocketStatus {
-        let mut status = SocketStatus::default();
-        match &*self.state.borrow() {
-            State::Listening(listener) => status = listener.status(),
-            State::Stream(stream) => status = stream.status(),
-            State::Datagrams(socket) => status = socket.status(),
-            State::UnixListening(queue) => status.waiting = Some(queue.len()).filter(|waiting| *waiting > 0),
-            State::UnixStream(reader, writer) => {
-                status.waiting = Some(reader.available()).filter(|waiting| *waiting > 0);
-                (status.is_read_closed, status.is_write_closed) = (reader.has_ended(), writer.is_broken());
-                (status.has_room, status.events) = (writer.has_room(), reader.edges() + writer.edges());
-            }
-            State::Fresh | State::Bound(_) => {
-                (status.has_room, status.has_error) = (true, self.connect_error.get().is_some());
-                status.is_read_closed = status.has_error;
-            }
-            State::Netlink(answers) => {
-                (status.waiting, status.has_room) = (answers.front().map(Vec::len), true)
-            }
-            State::Connecting => {}
-        }
-        status.is_read_closed |= self.is_shut_for_reading.get();
-        status
-    }
-
-    /// `FIONREAD`.
-    pub(crate) fn available(&self) -> usize {
-        self.status().waiting.unwrap_or(0)
-    }
-
-    /// As `tcp_poll` in Linux's `net/ipv4/tcp.c`.
-    pub(crate) fn readiness(&self) -> i16 {
-        let (status, when) = (self.status(), |holds: bool, events: i16| if holds { events } else { 0 });
-        let is_unconnected = matches!(*self.state.borrow(), State::Fresh | State::Bound(_));
-        when(status.waiting.is_some(), libc::POLLIN)
-            | when(status.is_read_closed, libc::POLLIN | libc::POLLRDHUP)
-            | when(status.has_room || status.is_write_closed, libc::POLLOUT)
-            | when(status.is_read_closed && status.is_write_closed, libc::POLLHUP)
-            | when(is_unconnected && self.protocol != Protocol::Udp, libc::POLLHUP)
-            | when(status.has_error, libc::POLLERR)
-    }
-
-    pub(crate) fn edges(&self) -> u64 {
-        self.edges.get() + self.status().events
+    /// The events that follow from a shutdown or an error.
+    fn readiness(&self) -> i16 {
+        let shut = self.shut.get();
+        when(shut.reading, libc::POLLIN | libc::POLLRDHUP)
+            | when(shut.reading && shut.writing, libc::POLLHUP)
+            | when(self.error.get().is_some(), libc::POLLERR)
     }
 }
 
-impl Drop for Socket {
-    /// The task that connects must notice the end.
-    fn drop(&mut self) {
-        self.changes.announce();
+/// The struct at the start of what a guest has passed.
+fn read<T: Pod>(bytes: &[u8]) -> nix::Result<T> {
+    bytes.get(..size_of::<T>()).map(bytemuck::pod_read_unaligned).ok_or(Errno::EINVAL)
+}
+
+fn when(holds: bool, events: i16) -> i16 {
+    if holds { events } else { 0 }
+}
+
+/// A socket of any class.
+pub(crate) trait Socket {
+    fn common(&self) -> &Common;
+
+    fn state(&self) -> State;
+
+    /// The events of poll(2).
+    fn readiness(&self) -> i16;
+
+    fn local_name(&self) -> SocketName;
+
+    /// It stays known after the connection has ended.
+    fn peer_name(&self) -> Option<SocketName>;
+
+    fn bind(&self, name: &SocketName, caller: &Caller<'_>) -> nix::Result<()>;
+
+    /// Connects, or begins to. It then fails with `EINPROGRESS`, and [`Socket::connected`] has the result.
+    fn connect(&self, name: &SocketName, caller: &Caller<'_>) -> nix::Result<()>;
+
+    /// Sends a whole datagram, or as much of a stream as fits.
+    fn send(&self, bytes: &[u8], envelope: &Envelope, caller: &Caller<'_>) -> nix::Result<usize>;
+
+    /// Takes up to `room` bytes, or only copies them with `peeks`.
+    fn receive(&self, room: usize, peeks: bool) -> nix::Result<Received>;
+
+    /// `FIONREAD`, or how many connections wait at a listener.
+    fn unread(&self) -> usize;
+
+    fn class(&self) -> Class {
+        self.common().options.class
     }
+
+    /// Counts the events that wake an edge-triggered waiter.
+    fn edges(&self) -> u64 {
+        self.common().edges.get()
+    }
+
+    fn listen(&self, _backlog: usize, _caller: &Caller<'_>) -> nix::Result<()> {
+        Err(Errno::EOPNOTSUPP)
+    }
+
+    fn accept(&self) -> nix::Result<Rc<dyn Socket>> {
+        Err(Errno::EOPNOTSUPP)
+    }
+
+    /// The result of connecting, or `EAGAIN` while that goes on.
+    fn connected(&self) -> nix::Result<()> {
+        Ok(())
+    }
+
+    fn shut_down(&self, _directions: Directions) -> nix::Result<()> {
+        Err(Errno::EOPNOTSUPP)
+    }
+
+    /// `SO_ERROR`.
+    fn take_error(&self) -> Option<Errno> {
+        self.common().error.take()
+    }
+
+    /// `SIOCOUTQ`.
+    fn unsent(&self) -> usize {
+        0
+    }
+
+    /// `SO_PEERCRED`.
+    fn peer_identity(&self) -> Option<Identity> {
+        None
+    }
+
+    /// Lets changed options take effect.
+    fn apply_options(&self) {}
 }

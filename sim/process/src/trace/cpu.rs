@@ -1,6 +1,7 @@
 //! The processor: instructions whose results differ between runs.
 
 use std::arch::x86_64::__cpuid_count;
+use std::sync::LazyLock;
 
 use nix::libc::user_regs_struct;
 
@@ -48,10 +49,23 @@ fn cpuid(leaf: u32, subleaf: u32) -> [u32; 4] {
 }
 
 /// A field of the first processor in proc_cpuinfo(5).
-fn cpu_fact(name: &str) -> String {
-    let facts = std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default();
-    let fact = facts.lines().filter_map(|line| line.split_once(':')).find(|(key, _)| key.trim() == name);
-    fact.map_or("", |(_, value)| value.trim()).to_owned()
+fn cpu_fact(name: &str) -> &'static str {
+    static FACTS: LazyLock<String> =
+        LazyLock::new(|| std::fs::read_to_string("/proc/cpuinfo").unwrap_or_default());
+    let fact = FACTS.lines().filter_map(|line| line.split_once(':')).find(|(key, _)| key.trim() == name);
+    fact.map_or("", |(_, value)| value.trim())
+}
+
+/// The lines of proc_cpuinfo(5) that all cores share. Of the host's flags it has only those of common instructions,
+/// because the others vary with the host's kernel.
+pub(crate) fn cpu_description() -> String {
+    const FLAGS: &str = "fpu tsc cx8 cmov mmx fxsr sse sse2 syscall nx lm constant_tsc nonstop_tsc rdtscp pni pclmulqdq \
+        ssse3 fma cx16 sse4_1 sse4_2 movbe popcnt aes xsave avx f16c abm bmi1 avx2 bmi2 avx512f sha_ni";
+    let has = |flag: &&str| cpu_fact("flags").split(' ').any(|known| known == *flag);
+    let flags = Vec::from_iter(FLAGS.split(' ').filter(has)).join(" ");
+    let model =
+        ["vendor_id", "cpu family", "model", "model name"].map(|key| format!("{key}\t: {}\n", cpu_fact(key)));
+    format!("{}cpu MHz\t\t: {}.000\nflags\t\t: {flags}\n", model.concat(), 1000 * CYCLES_PER_NANO)
 }
 
 /// The host's processor. Libraries choose their code by it, so a run may differ on another.

@@ -12,9 +12,11 @@ mod sys;
 mod tracee;
 mod vdso;
 
+pub(crate) use cpu::cpu_description;
 pub use cpu::{can_hide_rdrand, cpu_model};
 pub(crate) use maps::Region;
-pub(crate) use page::SharedPage;
+pub(crate) use page::{FIRST_READ_NANOS, SharedPage};
 pub(crate) use pin::CorePin;
-pub(crate) use start::{USER_ID, WATCHDOG_PERIOD};
+pub(crate) use start::{Image, STACK_BYTES, WATCHDOG_PERIOD};
+pub(crate) use sys::raise_descriptor_limit;
 pub(crate) use tracee::{Stop, Tracee};

@@ -1,6 +1,9 @@
 //! New guests: the first process of a command, clones, and the image after `exec`.
 
+use std::ffi::{OsStr, OsString};
+use std::fs::File;
 use std::io;
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::process::CommandExt;
 use std::process::{Command, Stdio};
 use std::rc::Rc;
@@ -14,13 +17,14 @@ use nix::unistd::Pid;
 use seccompiler::sock_filter;
 use syscalls::Sysno;
 
-use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
+use super::page::{PAGE_ADDRESS, SCRATCH_BYTES, SharedPage, VDSO_AT};
 use super::tracee::{SYSCALL_BYTES, Tracee, path_for_guests};
 use super::{sys, vdso};
-use crate::abi::{Ptr, TimeStruct as _, TimerSetting, Timespec};
+use crate::abi::{Ptr, SignalEvent, TimeStruct as _, TimerSetting, Timespec};
+use crate::credentials::USER_ID;
 
-/// The user and the group of every guest. Some servers refuse to run as root.
-pub(crate) const USER_ID: u64 = 1000;
+/// The stack limit decides where the kernel puts mappings, so it must not depend on the user's shell.
+pub(crate) const STACK_BYTES: u64 = 8 << 20;
 
 /// It is short enough that a guest cannot take much memory in between.
 pub(crate) const WATCHDOG_PERIOD: Duration = Duration::from_millis(20);
@@ -49,17 +53,6 @@ struct FilterInstruction {
 }
 const _: () = assert!(size_of::<FilterInstruction>() == size_of::<libc::sock_filter>());
 
-/// `struct sigevent` of `include/uapi/asm-generic/siginfo.h`.
-#[derive(Clone, Copy, Pod, Zeroable)]
-#[repr(C)]
-struct SignalEvent {
-    value: u64,
-    signal: i32,
-    method: i32,
-    rest: [u8; 48],
-}
-const _: () = assert!(size_of::<SignalEvent>() == size_of::<libc::sigevent>());
-
 /// An entry of the auxiliary vector, as `create_elf_tables` in `fs/binfmt_elf.c` writes it.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
@@ -68,13 +61,48 @@ struct AuxiliaryValue {
     value: u64,
 }
 
+/// A binary that is about to run.
+pub(crate) struct Image<'a> {
+    pub(crate) file: &'a File,
+    /// Its `AT_EXECFN`.
+    pub(crate) path: &'a OsStr,
+    /// The words that replace the first argument, if there are any.
+    pub(crate) prefix: &'a [OsString],
+    /// Its `AT_RANDOM`.
+    pub(crate) random: [u8; 16],
+}
+
+impl Image<'_> {
+    /// The kernel copies a program's path onto the new stack, so its length must not depend on the host.
+    fn path_bytes(&self) -> usize {
+        /// No path of a descriptor in `/proc` is longer.
+        const REAL_BYTES_MAX: usize = 32;
+        self.path.len().max(REAL_BYTES_MAX)
+    }
+
+    /// The path by which the real kernel finds it. Slashes pad it.
+    fn real_path(&self) -> OsString {
+        format!("{:/>1$}", path_for_guests(self.file), self.path_bytes()).into()
+    }
+
+    /// A command that runs it, without further arguments.
+    pub(crate) fn command(&self) -> Command {
+        let mut command = Command::new(self.real_path());
+        match self.prefix.split_first() {
+            Some((first, rest)) => command.arg0(first).args(rest),
+            None => command.arg0(self.path),
+        };
+        command
+    }
+}
+
 impl Tracee {
-    /// Starts a command, and leaves it stopped before its first instruction. `random` becomes its `AT_RANDOM`.
+    /// Starts the [command](Image::command) of an image, and leaves it stopped before its first instruction.
     pub(crate) fn spawn(
         mut command: Command,
+        image: &Image<'_>,
         filter: &[sock_filter],
         page: Rc<SharedPage>,
-        random: [u8; 16],
     ) -> io::Result<Self> {
         // A group of its own keeps the terminal's signals away.
         command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
@@ -88,7 +116,7 @@ impl Tracee {
             | Options::PTRACE_O_TRACEFORK
             | Options::PTRACE_O_TRACEEXEC;
         let prepared =
-            ptrace::setoptions(process, options).and_then(|()| this.prepare_image(random, Some(filter)));
+            ptrace::setoptions(process, options).and_then(|()| this.prepare_image(image, Some(filter)));
         if prepared.is_err() {
             this.kill_process();
             this.reap();
@@ -96,35 +124,45 @@ impl Tracee {
         Ok(prepared.map(|()| this)?)
     }
 
-    /// Runs `execve`. `path` is a path of the host.
+    /// Runs `execve`. The thread must be the only one of its process.
     pub(crate) fn exec(
         &self,
-        path: &str,
-        arguments: u64,
+        image: &Image<'_>,
+        mut arguments: Ptr<u64>,
         environment: u64,
-        random: [u8; 16],
     ) -> nix::Result<()> {
-        let path = self.page.stage(&[path.as_bytes(), &[0]].concat());
-        self.call(Sysno::execve, [path, arguments, environment, 0, 0, 0])?;
-        self.prepare_image(random, None).inspect_err(|_| self.kill_process())
+        let start = self.page.stage(&[]);
+        let mut staged = image.real_path().into_vec();
+        staged.push(0);
+        if !image.prefix.is_empty() {
+            let mut addresses = Vec::new();
+            for word in image.prefix {
+                addresses.push(start + staged.len() as u64);
+                staged.extend(word.as_bytes());
+                staged.push(0);
+            }
+            addresses.extend(self.addresses(arguments)?.into_iter().skip(1));
+            addresses.push(0);
+            arguments = Ptr::new(start + staged.len() as u64);
+            staged.extend(bytemuck::cast_slice(&addresses));
+        }
+        if staged.len() > SCRATCH_BYTES {
+            return Err(Errno::E2BIG);
+        }
+        self.call(Sysno::execve, [self.page.stage(&staged), arguments.address, environment, 0, 0, 0])?;
+        self.prepare_image(image, None).inspect_err(|_| self.kill_process())
     }
 
-    /// Replaces the path of a new image on its stack. The kernel puts it there for `AT_EXECFN`, and as the argument of a
-    /// script's interpreter (execve(2)).
-    pub(crate) fn rename_program(&self, real: &str, shown: &str) -> nix::Result<()> {
-        assert_eq!(real.len(), shown.len(), "a program's path must be replaced in place");
-        if real == shown {
-            return Ok(());
-        }
-        let start = self.registers.get().rsp;
-        let stack = self.regions().into_iter().find(|region| region.addresses.contains(&start));
-        let bytes = self.read(start, (stack.ok_or(Errno::ESRCH)?.addresses.end - start) as usize)?;
-        for (address, text) in (start..).zip(bytes.windows(real.len())) {
-            if text == real.as_bytes() {
-                self.write(address, shown.as_bytes())?;
+    /// Reads addresses up to a null one.
+    fn addresses(&self, first: Ptr<u64>) -> nix::Result<Vec<u64>> {
+        let mut addresses = Vec::new();
+        while !first.is_null() && addresses.len() < SCRATCH_BYTES / 8 {
+            match self.load(first.field(8 * addresses.len()))? {
+                0 => break,
+                address => addresses.push(address),
             }
         }
-        Ok(())
+        Ok(addresses)
     }
 
     /// Runs `clone`, and returns the new thread. It is stopped before its first instruction.
@@ -148,7 +186,7 @@ impl Tracee {
 
     /// Gives a fresh image the shared page, our vDSO and repeatable auxiliary values.
     /// Only the first image needs the seccomp filter. Later ones inherit it.
-    fn prepare_image(&self, random: [u8; 16], filter: Option<&[sock_filter]>) -> nix::Result<()> {
+    fn prepare_image(&self, image: &Image<'_>, filter: Option<&[sock_filter]>) -> nix::Result<()> {
         let entry = ptrace::getregs(self.thread)?;
         // The image has made no call yet, so it borrows the instruction for ours.
         let code = entry.rip as ptrace::AddressType;
@@ -164,7 +202,7 @@ impl Tracee {
         self.start_watchdog()?;
         ptrace::write(self.thread, code, original)?;
         self.registers.set(entry);
-        self.replace_auxiliary_values(entry.rsp, random)?;
+        self.replace_auxiliary_values(entry.rsp, image)?;
         self.finish(0)
     }
 
@@ -183,7 +221,7 @@ impl Tracee {
 
     fn map_page(&self, stack: u64) -> nix::Result<()> {
         // The path holds the supervisor's id, so it must not stay in the guest's memory.
-        let path = path_for_guests(&self.page.file);
+        let path = (path_for_guests(&self.page.file) + "\0").into_bytes();
         let below_stack = stack - 256;
         self.write(below_stack, &path)?;
         let file = self.open(below_stack, true)?;
@@ -201,8 +239,7 @@ impl Tracee {
 
     /// Stops the process after each [`WATCHDOG_PERIOD`] of its CPU time. No guest can block SIGSTOP, and `run` drops it.
     fn start_watchdog(&self) -> nix::Result<()> {
-        let event =
-            SignalEvent { signal: libc::SIGSTOP, method: libc::SIGEV_SIGNAL, ..SignalEvent::zeroed() };
+        let event = SignalEvent::new(libc::SIGSTOP, 0);
         let event_at = self.page.stage(bytes_of(&event));
         let id_at = event_at + size_of::<SignalEvent>() as u64;
         self.call(Sysno::timer_create, [libc::CLOCK_PROCESS_CPUTIME_ID as u64, event_at, id_at, 0, 0, 0])?;
@@ -214,7 +251,7 @@ impl Tracee {
 
     /// The initial stack holds the count of arguments, the arguments, the environment and then the auxiliary vector
     /// (System V ABI for AMD64, figure 3.9).
-    fn replace_auxiliary_values(&self, stack: u64, random: [u8; 16]) -> nix::Result<()> {
+    fn replace_auxiliary_values(&self, stack: u64, image: &Image<'_>) -> nix::Result<()> {
         let arguments: u64 = self.load(Ptr::new(stack))?;
         let mut at = stack + 8 * (arguments + 2);
         while self.load(Ptr::<u64>::new(at))? != 0 {
@@ -225,9 +262,14 @@ impl Tracee {
             let replace = |value| self.store(entry, AuxiliaryValue { kind, value });
             match kind {
                 libc::AT_NULL => break,
-                libc::AT_RANDOM => self.write(value, &random)?,
+                libc::AT_RANDOM => self.write(value, &image.random)?,
+                libc::AT_EXECFN => {
+                    let mut path = image.path.as_bytes().to_vec();
+                    path.resize(image.path_bytes(), 0);
+                    self.write(value, &path)?;
+                }
                 libc::AT_SYSINFO_EHDR => replace(PAGE_ADDRESS + VDSO_AT)?,
-                libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID => replace(USER_ID)?,
+                libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID => replace(USER_ID.into())?,
                 _ => {}
             }
         }

@@ -13,15 +13,14 @@ use std::sync::atomic::AtomicU64;
 use nix::errno::Errno;
 use nix::libc::{self, c_int, c_uint};
 use nix::sys::mman::{MapFlags, ProtFlags, mmap, munmap};
+use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use nix::unistd::Pid;
 
-use super::page::{BUDGET_AT, MONOTONIC_AT, PAGE_ADDRESS, READ_NANOS, WALL_OFFSET_AT};
+use super::page::{BUDGET_AT, MONOTONIC_AT, PAGE_ADDRESS, READ_NANOS_MAX, STEP_AT, WALL_OFFSET_AT};
+use super::start::STACK_BYTES;
 use crate::abi::SignalRecord;
 
 const _: () = assert!(size_of::<SignalRecord>() == size_of::<libc::siginfo_t>());
-
-/// The stack limit decides where the kernel puts mappings, so it must not depend on the user's shell.
-const STACK_BYTES: u64 = 8 << 20;
 
 /// How far a thread runs, unless a signal or an event stops it sooner.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -83,6 +82,16 @@ pub(super) fn blocked_signals(thread: Pid) -> nix::Result<u64> {
     Ok(mask)
 }
 
+pub(super) fn set_blocked_signals(thread: Pid, mask: u64) -> nix::Result<()> {
+    /// From `linux/ptrace.h`.
+    const PTRACE_SETSIGMASK: c_uint = 0x420b;
+    // SAFETY: the kernel reads as many bytes as the third argument says, and `mask` has them.
+    Errno::result(unsafe {
+        libc::ptrace(PTRACE_SETSIGMASK as _, thread.as_raw(), size_of::<u64>(), &raw const mask)
+    })
+    .map(drop)
+}
+
 /// Replaces the record of the signal at which a thread has stopped.
 pub(super) fn set_signal_record(thread: Pid, record: &SignalRecord) -> nix::Result<()> {
     // SAFETY: the kernel reads one `siginfo_t`, which has the size of `record`. It needs no alignment.
@@ -99,12 +108,18 @@ pub(super) fn fault_address(thread: Pid) -> nix::Result<u64> {
     Ok(unsafe { record.si_addr() } as u64)
 }
 
+/// Each mapped file takes one of the supervisor's descriptors, and the usual soft limit is only 1 024.
+pub(crate) fn raise_descriptor_limit() -> nix::Result<()> {
+    let (_, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
+    setrlimit(Resource::RLIMIT_NOFILE, hard, hard)
+}
+
 /// Makes a command start traced and with fixed addresses. It dies with the thread that starts it.
 pub(super) fn start_traced(command: &mut Command) {
     let prepare = || {
-        let limit = |bytes| libc::rlimit { rlim_cur: bytes, rlim_max: bytes };
-        let stack = limit(STACK_BYTES);
-        let core = limit(0);
+        let (_, hard) = getrlimit(Resource::RLIMIT_STACK)?;
+        let stack = libc::rlimit { rlim_cur: STACK_BYTES, rlim_max: hard.max(STACK_BYTES) };
+        let core = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
         // SAFETY: the only pointers are to the two limits, which outlive the calls.
         let has_failed = unsafe {
             libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as usize) < 0
@@ -152,22 +167,26 @@ impl Drop for MappedWords {
 }
 
 /// The size of the vDSO's code. Its three functions begin at thirds of it.
-pub(super) const VDSO_CODE_BYTES: usize = 384;
+pub(super) const VDSO_CODE_BYTES: usize = 480;
 
 // The code is data to us: only guests run it. Each function takes one read from the budget, and makes the real call once
-// that is spent. So a loop on the clock yields. Clocks 0 and 5 are wall clocks, and clocks above 7 need the real call.
+// that is spent. So a loop on the clock yields. Clocks 0 and 5 are wall clocks. Clocks 2 and 3 count CPU time, and
+// need the real call like those above 7.
 std::arch::global_asm!(
     ".pushsection .rodata.seedbed_vdso_code, \"a\"",
     ".globl seedbed_vdso_code",
     ".hidden seedbed_vdso_code",
     "seedbed_vdso_code:",
     // clock_gettime(clock, timespec)
-    "mov eax, 228", "cmp edi, 7", "ja 8f", "movabs r8, {page}", "sub qword ptr [r8 + {budget}], 1", "js 8f",
+    "mov eax, 228", "cmp edi, 7", "ja 8f", "lea ecx, [rdi - 2]", "cmp ecx, 1", "jbe 8f",
+    "movabs r8, {page}", "sub qword ptr [r8 + {budget}], 1", "js 8f",
     "call 6f", "cmp edi, 5", "je 2f", "test edi, edi", "jnz 3f",
     "2: add rax, [r8 + {wall}]",
     "3: call 7f", "mov [rsi], rax", "mov [rsi + 8], rdx", "xor eax, eax", "ret",
-    // Advances the monotonic clock, and returns it.
-    "6: mov rax, [r8 + {monotonic}]", "add rax, {read}", "mov [r8 + {monotonic}], rax", "ret",
+    // Advances the monotonic clock, and returns it. The step grows as in `SharedPage::tick`.
+    "6: mov rcx, [r8 + {step}]", "mov rax, [r8 + {monotonic}]", "add rax, rcx", "mov [r8 + {monotonic}], rax",
+    "mov edx, ecx", "shr edx, 3", "add ecx, edx", "mov edx, {step_max}", "cmp ecx, edx", "cmova ecx, edx",
+    "mov [r8 + {step}], rcx", "ret",
     // Splits nanoseconds into seconds and the rest.
     "7: xor edx, edx", "mov ecx, 1000000000", "div rcx", "ret",
     "8: syscall", "ret",
@@ -188,7 +207,8 @@ std::arch::global_asm!(
     monotonic = const MONOTONIC_AT,
     wall = const WALL_OFFSET_AT,
     budget = const BUDGET_AT,
-    read = const READ_NANOS,
+    step = const STEP_AT,
+    step_max = const READ_NANOS_MAX,
     third = const VDSO_CODE_BYTES / 3,
 );
 

@@ -19,7 +19,7 @@ use syscalls::Sysno;
 use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
 use super::sys::{self, Until};
 use super::{cpu, vdso};
-use crate::abi::{Ptr, SignalRecord};
+use crate::abi::{Limit, Ptr, SignalRecord};
 
 /// The length of the instruction `syscall`.
 pub(super) const SYSCALL_BYTES: u64 = 2;
@@ -94,6 +94,7 @@ impl Tracee {
                 let arguments = [now.rdi, now.rsi, now.rdx, now.r10, now.r8, now.r9];
                 return Ok(Some(Stop::Call { number: now.orig_rax, arguments }));
             }
+            self.is_at_entry.set(false);
             let code = ptrace::getsiginfo(self.thread)?.si_code;
             let sent = *self.sent_signal.borrow();
             match signal {
@@ -146,14 +147,40 @@ impl Tracee {
     /// Lets `inject` make [calls](Self::call) after a [`Stop::Fault`]. The thread then repeats its instruction.
     pub(crate) fn at_fault<T>(&self, inject: impl FnOnce() -> nix::Result<T>) -> nix::Result<T> {
         let faulted = ptrace::getregs(self.thread)?;
-        // The thread is at no call of its own, so it borrows the instruction of the vDSO.
-        let rip = PAGE_ADDRESS + VDSO_AT + vdso::syscall_at() + SYSCALL_BYTES;
-        self.registers.set(user_regs_struct { rip, ..faulted });
-        self.is_at_entry.set(false);
+        self.registers.set(faulted);
+        self.borrow_instruction();
         let result = inject();
         self.registers.set(faulted);
         ptrace::setregs(self.thread, faulted)?;
         result
+    }
+
+    /// Makes injected calls possible wherever the thread has stopped, through an instruction of the vDSO.
+    pub(crate) fn borrow_instruction(&self) {
+        let rip = PAGE_ADDRESS + VDSO_AT + vdso::syscall_at() + SYSCALL_BYTES;
+        self.registers.update(|registers| user_regs_struct { rip, ..registers });
+    }
+
+    /// Lets the real kernel run the thread's own call, and stops the thread after it.
+    pub(crate) fn complete(&self) -> nix::Result<()> {
+        while libc::WSTOPSIG(self.step(Until::Call, 0)?) != libc::SIGTRAP | 0x80 {}
+        self.is_at_entry.set(false);
+        self.registers.set(ptrace::getregs(self.thread)?);
+        Ok(())
+    }
+
+    /// Sets a soft limit of a real process, which may be another one of the machine.
+    pub(crate) fn set_limit(&self, of: &Self, resource: u32, soft: u64) -> nix::Result<()> {
+        let process = of.process.as_raw() as u64;
+        let address = self.page.stage(&[]);
+        self.call(Sysno::prlimit64, [process, resource.into(), 0, address, 0, 0])?;
+        let Limit { hard, .. } = self.load(Ptr::new(address))?;
+        self.page.stage(bytemuck::bytes_of(&Limit { soft: soft.min(hard), hard }));
+        self.call(Sysno::prlimit64, [process, resource.into(), address, 0, 0, 0]).map(drop)
+    }
+
+    pub(crate) fn set_blocked_signals(&self, mask: u64) -> nix::Result<()> {
+        sys::set_blocked_signals(self.thread, mask)
     }
 
     /// Sets the registers for an injected call. Returns how many stops at calls it takes.
@@ -208,6 +235,7 @@ impl Tracee {
 
     /// Ends this thread alone. It must not be the first of its process.
     pub(crate) fn exit(&self) {
+        self.borrow_instruction();
         // The call never returns, so the thread ends before its last stop.
         let _ = self.call(Sysno::exit, [0; 6]);
         self.reap();
@@ -263,7 +291,8 @@ impl Tracee {
 
     /// Runs `mmap` on one of the supervisor's files. The descriptor in `arguments` is ignored.
     pub(crate) fn map(&self, file: &File, is_writable: bool, mut arguments: [u64; 6]) -> nix::Result<u64> {
-        arguments[4] = self.open(self.page.stage(&path_for_guests(file)), is_writable)?;
+        let path = path_for_guests(file) + "\0";
+        arguments[4] = self.open(self.page.stage(path.as_bytes()), is_writable)?;
         let mapped = self.call(Sysno::mmap, arguments);
         self.call(Sysno::close, [arguments[4], 0, 0, 0, 0, 0])?;
         mapped
@@ -280,13 +309,22 @@ impl Tracee {
         fields.split(' ').nth(1).and_then(|pages| pages.parse().ok()).map_or(0, |pages: u64| pages << 12)
     }
 
+    /// Its share of that memory, if each page is divided among its users (proc_pid_smaps(5)). Reading it is slow.
+    pub(crate) fn proportional_bytes(&self) -> u64 {
+        let text = fs::read_to_string(self.proc_entry("smaps_rollup")).unwrap_or_default();
+        let kibibytes = text
+            .lines()
+            .find_map(|line| line.strip_prefix("Pss:")?.trim_end_matches("kB").trim().parse().ok());
+        kibibytes.map_or_else(|| self.resident_bytes(), |kibibytes: u64| kibibytes << 10)
+    }
+
     /// The path of an entry in the real `/proc` of this thread.
     pub(crate) fn proc_entry(&self, name: &str) -> String {
         format!("/proc/{}/{name}", self.thread)
     }
 }
 
-/// The path, with its final zero, by which a guest can open one of the supervisor's files.
-pub(super) fn path_for_guests(file: &File) -> Vec<u8> {
-    format!("/proc/{}/fd/{}\0", std::process::id(), file.as_raw_fd()).into_bytes()
+/// The path by which a guest can open one of the supervisor's files.
+pub(super) fn path_for_guests(file: &File) -> String {
+    format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd())
 }

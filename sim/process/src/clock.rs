@@ -1,0 +1,78 @@
+//! The clocks of a machine, and waits for them. Times are nanoseconds.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::task::Context;
+use std::time::Duration;
+
+use program::time::{Instant, Sleep, sleep};
+
+use crate::kernel::Kernel;
+use crate::thread::Thread;
+
+/// The monotonic clock at the start of a run. Some programs take zero for "never".
+const UPTIME_NANOS: u64 = 1_000_000_000_000;
+/// The wall clock at the start of a run: 14 November 2023.
+pub(crate) const EPOCH_NANOS: u64 = 1_700_000_000_000_000_000;
+/// The unit of times(2) and of `/proc`: `USER_HZ` is 100.
+pub(crate) const TICK_NANOS: u64 = 10_000_000;
+
+/// The end of a wait.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Deadline {
+    Monotonic(u64),
+    /// A jump of the wall clock moves it.
+    Wall(u64),
+}
+
+/// Polls for a deadline.
+#[derive(Default)]
+pub(crate) struct Countdown(Option<(u64, Sleep)>);
+
+impl Countdown {
+    /// Whether the deadline has passed. If not, the task is woken when it does. A jump of the clock needs another poll.
+    pub(crate) fn is_over(&mut self, kernel: &Kernel, deadline: Deadline, context: &mut Context<'_>) -> bool {
+        let due = match deadline {
+            Deadline::Monotonic(time) => time,
+            Deadline::Wall(time) => kernel.now() + time.saturating_sub(kernel.wall()),
+        };
+        if due <= kernel.now() {
+            return true;
+        }
+        self.0.take_if(|(known, _)| *known != due);
+        let (_, sleep) = self.0.get_or_insert_with(|| (due, kernel.sleep_until(due)));
+        Pin::new(sleep).poll(context).is_ready()
+    }
+}
+
+impl Kernel {
+    /// The monotonic clock of guests.
+    pub(crate) fn now(&self) -> u64 {
+        self.latest_reading.get().max(machine_time())
+    }
+
+    /// The wall clock of guests. It is as far ahead of the machine's as the monotonic one.
+    pub(crate) fn wall(&self) -> u64 {
+        EPOCH_NANOS + self.node.clock().0 + (self.now() - machine_time())
+    }
+
+    /// Runs a guest's code with the shared clocks set, and takes over the time that its reads have used.
+    pub(crate) fn with_clocks<T>(&self, thread: &Thread, run: impl FnOnce() -> T) -> T {
+        let began = self.now();
+        self.page.set_clocks(began, self.wall(), thread.read_nanos.get());
+        let stop = run();
+        self.latest_reading.set(self.page.monotonic());
+        thread.read_nanos.set(self.page.step());
+        thread.charge(self.page.monotonic().saturating_sub(began));
+        stop
+    }
+
+    /// Sleeps until a time of [`Kernel::now`].
+    pub(crate) fn sleep_until(&self, deadline: u64) -> Sleep {
+        sleep(Duration::from_nanos(deadline.saturating_sub(machine_time())))
+    }
+}
+
+fn machine_time() -> u64 {
+    UPTIME_NANOS + Instant::now().since_start().as_nanos() as u64
+}

@@ -1,0 +1,292 @@
+//! The interface of this crate: boot a machine's kernel, and start commands on it.
+
+use std::collections::BTreeMap;
+use std::num::{NonZeroU16, NonZeroU64};
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+use std::time::Duration;
+use std::{env, fs, io};
+
+use contract::Address;
+use nix::errno::Errno;
+use nix::libc;
+use program::Node;
+use sim::FileKind;
+
+use crate::calls::FILTER;
+use crate::child::{Child, Input, Output};
+use crate::command::{Command, PATH, StartError, StopSignal};
+use crate::descriptor::{Description, DescriptorTable, Object};
+use crate::executable::Executable;
+use crate::files::{Caller, DATA, MappedFiles, Project, WritePosition};
+use crate::kernel::Kernel;
+use crate::limits::{Excess, MEMORY_BYTES};
+use crate::observer::{Observation, Observer};
+use crate::pipe::Pipe;
+use crate::process::{Exit, INIT, Inheritance, Process};
+use crate::signal::Signal;
+use crate::thread::Thread;
+use crate::trace::{Tracee, core_file};
+
+/// The version of the Linux that commands see. It grows with each release that alters their runs.
+pub const LINUX_VERSION: u32 = 1;
+
+/// The environment of every command, beside `PATH`. The user's own would make a run depend on their shell.
+const ENVIRONMENT: [(&str, &str); 4] = [
+    ("HOME", DATA),
+    ("TZ", "UTC"),
+    ("LANG", "C.UTF-8"),
+    // Python's caches would lie on the simulated disk, and draw the faults that are meant for the data.
+    ("PYTHONDONTWRITEBYTECODE", "1"),
+];
+/// These ask a program with a terminal for plain text.
+const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
+
+/// The Linux of one simulated machine. Dropping it kills all its processes.
+pub struct Linux(Rc<Kernel>);
+
+impl Linux {
+    /// Boots on the caller's machine. Its world must [behave as Linux](sim::config::WorldSettings::linux).
+    ///
+    /// # Errors
+    /// If the host has no memory or descriptors left.
+    ///
+    /// # Panics
+    /// Outside of a program of a simulated machine.
+    pub fn boot(observer: Observer, mapped: MappedFiles) -> Result<Self, StartError> {
+        Ok(Self(Kernel::boot(Node::current(), observer, mapped)?))
+    }
+
+    fn caller(&self) -> Caller<'_> {
+        Caller { kernel: &self.0, thread: None }
+    }
+
+    /// Sets the cores and the bytes of memory that guests see. The defaults are one core and 4 GiB.
+    pub fn set_size(&self, cores: Option<NonZeroU16>, memory: Option<NonZeroU64>) {
+        self.0.cores.set(cores.map_or(1, |cores| cores.get().into()));
+        self.0.memory_bytes.set(memory.map_or(MEMORY_BYTES, NonZeroU64::get));
+    }
+
+    /// See [`WorldSettings::poll_slack`](sim::config::WorldSettings::poll_slack).
+    pub fn set_poll_slack(&self, slack: Duration) {
+        self.0.brake.slack.set(slack.as_nanos() as u64);
+    }
+
+    /// Gives machines further names. The first of each is its host name, and several machines may share a name.
+    pub fn name_machines(&self, names: BTreeMap<Address, Vec<String>>) {
+        self.0.files.base.host_names.set(names);
+    }
+
+    /// Lets guests read a file or folder of the host that their own `/tmp` or `/data` would hide.
+    pub fn reveal(&self, path: &Path) {
+        self.0.files.base.reveal(path);
+    }
+
+    /// Shows a project to the commands that start from now on, as [`HERE`](crate::HERE).
+    ///
+    /// # Panics
+    /// If the machine has a project already.
+    pub fn mount(&self, project: Project) {
+        self.reveal(project.folder());
+        self.0.files.base.project.set(project).expect("a machine has at most one project");
+    }
+
+    /// Makes the stores through shared mappings known to the disk. Call it just before the node goes down. Otherwise a
+    /// power loss keeps none of the last second's stores, although Linux may have written them.
+    pub fn collect_stores(&self) {
+        self.0.mappings.collect_stores();
+    }
+
+    /// Creates a file and its folders. A relative path lies in `/data`. A file that begins with `#!` is executable.
+    ///
+    /// # Errors
+    /// If guests could not write there, or the disk fails.
+    pub async fn write_file(&self, path: &str, content: &[u8]) -> io::Result<()> {
+        let caller = self.caller();
+        let start = caller.working_folder();
+        for (end, _) in path.match_indices('/') {
+            let at = caller.locate(&start, path[..end].as_ref());
+            // An existing folder is fine, and any other failure shows when the file is opened.
+            let _ = at.and_then(|at| caller.create(&at, FileKind::Folder, 0o777));
+        }
+        // Some programs refuse a key that others may read.
+        let mode = if content.starts_with(b"#!") { 0o700 } else { 0o600 };
+        let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC;
+        let file = caller.open(caller.entry_to_open(&start, path.as_ref(), flags, mode)?, flags).await?;
+        if !file.is_regular() {
+            return Err(Errno::EINVAL.into());
+        }
+        while file.size() < content.len() as u64 {
+            let rest = content[file.size() as usize..].to_vec();
+            file.write(&self.0, WritePosition::Current, false, rest, u64::MAX).await?;
+        }
+        Ok(())
+    }
+
+    /// Whether the node's disk has no entry.
+    pub async fn is_disk_empty(&self) -> bool {
+        self.0.files.disk.is_empty()
+    }
+
+    /// Empties the node's disk. No command may be running.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub async fn erase_disk(&self) -> io::Result<()> {
+        Ok(self.0.files.erase_disk().await?)
+    }
+
+    /// Makes all of the node's disk durable.
+    ///
+    /// # Errors
+    /// If the disk fails.
+    pub async fn sync_disk(&self) -> io::Result<()> {
+        Ok(self.0.files.disk.sync_all().await?)
+    }
+
+    /// Starts a command in `/data`. Its program may be one of the host, or one that a guest has written.
+    ///
+    /// # Errors
+    /// If the program is missing, or the host does not let us trace it.
+    pub fn spawn(&self, command: &Command) -> Result<Child, StartError> {
+        let kernel = &self.0;
+        let (path, executable) = self.load(command)?;
+        let tracee = self.start_process(command, &path, &executable)?;
+        let pipes = [(); 3].map(|()| Pipe::new(kernel.next_inode(), &kernel.changes));
+        pipes[1].is_terminal.set(command.has_terminal);
+        let mut descriptors = DescriptorTable::default();
+        for (number, pipe) in (0..).zip(&pipes) {
+            let access = if number == libc::STDIN_FILENO { libc::O_RDONLY } else { libc::O_WRONLY };
+            let object = Object::Pipe { end: pipe.open(access), entry: None };
+            descriptors.set(number, Description::new(kernel, object, access), false);
+        }
+        let id = kernel.next_id();
+        let state = Inheritance::new(id, descriptors, kernel.files.data(), Rc::clone(&executable.entry));
+        let process = Rc::new(Process::new(id, kernel.now(), state));
+        Thread::start(kernel, id, Rc::clone(&process), Rc::new(tracee)).set_name(executable.name());
+        Ok(Child {
+            stdin: Input(pipes[0].open(libc::O_WRONLY)),
+            stdout: Output(pipes[1].open(libc::O_RDONLY)),
+            stderr: Output(pipes[2].open(libc::O_RDONLY)),
+            process,
+            changes: kernel.changes.clone(),
+        })
+    }
+
+    /// The program of a command, with its path as guests see it.
+    fn load(&self, command: &Command) -> Result<(PathBuf, Executable), StartError> {
+        let caller = self.caller();
+        let candidates = match self.locate_on_host(command) {
+            Some(path) => vec![path],
+            None if command.program.contains('/') => vec![Path::new(DATA).join(&command.program)],
+            None => env::split_paths(PATH).map(|folder| folder.join(&command.program)).collect(),
+        };
+        let find = |path: PathBuf| {
+            Some((caller.resolve(&caller.working_folder(), path.as_os_str(), true).ok()?, path))
+        };
+        let missing = || StartError::NoProgram(command.program.clone());
+        let (entry, path) = candidates.into_iter().find_map(find).ok_or_else(missing)?;
+        let executable = caller.executable(entry, path.as_os_str()).map_err(io::Error::from)?;
+        Ok((path, executable))
+    }
+
+    fn locate_on_host(&self, command: &Command) -> Option<PathBuf> {
+        let base = &self.0.files.base;
+        let real =
+            base.project.get().map_or_else(|| (&command.program).into(), |it| it.host_path(&command.program));
+        let found = Command::new(real.to_string_lossy(), [""; 0]).locate().ok()?;
+        self.reveal(&found);
+        (self.0.observer)(Observation::HostPath(&found));
+        let is_disguised = real != Path::new(&command.program);
+        Some(if is_disguised { command.program.clone().into() } else { base.disguise(&found) })
+    }
+
+    fn start_process(&self, command: &Command, path: &Path, executable: &Executable) -> io::Result<Tracee> {
+        let kernel = &self.0;
+        let image = executable.image(kernel.random_bytes());
+        let mut real = image.command();
+        real.args(&command.arguments).current_dir("/");
+        let folder = path.parent().expect("a located program has an absolute path");
+        real.env_clear().env("PATH", self.search_path(command, folder)).envs(ENVIRONMENT);
+        if command.has_terminal {
+            real.envs(PLAIN_TERMINAL);
+        }
+        real.envs(&command.environment);
+        let tracee = Tracee::spawn(real, &image, &FILTER, Rc::clone(&kernel.page))?;
+        kernel.observe_image(&tracee);
+        Ok(tracee)
+    }
+
+    /// The `PATH` of a command whose program lies in `own`.
+    fn search_path(&self, command: &Command, own: &Path) -> String {
+        let mut folders = Vec::new();
+        for folder in &command.path_folders {
+            self.reveal(folder);
+            folders.push(self.0.files.base.disguise(folder).display().to_string());
+        }
+        // A shell lies beside the system's Python, which must not hide that of a virtual environment.
+        let place = if Command::is_system_folder(own) { folders.len() } else { 0 };
+        folders.insert(place, own.display().to_string());
+        format!("{}:{PATH}", folders.join(":"))
+    }
+
+    /// A command's first process, and the others of its group.
+    fn group_of(&self, child: &Child) -> Vec<Rc<Process>> {
+        let id = child.process.id;
+        let is_member = |process: &&Rc<Process>| process.id == id || process.group() == id;
+        self.0.processes.borrow().values().filter(is_member).cloned().collect()
+    }
+
+    /// Kills a command's first process, and the others of its group.
+    pub fn kill(&self, child: &Child) {
+        for process in self.group_of(child) {
+            self.0.end_process(&process, Exit::Signal(libc::SIGKILL));
+        }
+    }
+
+    /// Sends a signal to a command's first process, and to the others of its group.
+    pub fn signal(&self, child: &Child, signal: StopSignal) {
+        let number = match signal {
+            StopSignal::Terminate => libc::SIGTERM,
+            StopSignal::Interrupt => libc::SIGINT,
+            StopSignal::Quit => libc::SIGQUIT,
+        };
+        for process in self.group_of(child) {
+            self.0.signal(&process, Signal::new(number, libc::SI_USER, INIT));
+        }
+    }
+
+    /// Waits until those processes have ended.
+    pub async fn wait_for_group(&self, child: &Child) {
+        let has_ended = || self.group_of(child).iter().all(|process| process.exit.get().is_some());
+        self.0.changes.until(|| has_ended().then_some(())).await;
+    }
+
+    /// Writes a core file of each live process. `path` gets the name of its program, and its id.
+    ///
+    /// # Errors
+    /// If a file cannot be written.
+    pub fn write_cores(&self, path: impl Fn(&str, i32) -> PathBuf) -> io::Result<()> {
+        for process in self.0.processes.borrow().values() {
+            let threads = self.0.threads_of(process);
+            if threads.is_empty() {
+                continue;
+            }
+            let path = path(&process.state.borrow().program.name().to_string_lossy(), process.id);
+            let threads = Vec::from_iter(threads.iter().map(|thread| (thread.id, &*thread.tracee)));
+            core_file::write(&fs::File::create(path)?, &threads)?;
+        }
+        Ok(())
+    }
+
+    /// Waits until the machine passes a limit. No command ends after that.
+    pub async fn halted(&self) -> Excess {
+        self.0.changes.until(|| self.0.halted_by.get()).await
+    }
+}
+
+impl Drop for Linux {
+    fn drop(&mut self) {
+        self.0.kill_all();
+    }
+}

@@ -1,0 +1,174 @@
+//! UDP sockets (udp(7)).
+
+use std::cell::OnceCell;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::rc::Rc;
+
+use bytemuck::bytes_of;
+use nix::errno::Errno;
+use nix::libc;
+use program::net::{self, SocketStatus};
+
+use super::endpoint::{Endpoint, Route, errno};
+use super::options::HOP_LIMIT;
+use super::ports::Ports;
+use super::{Ancillary, Common, Directions, Envelope, Interface, Received, Socket, SocketName, State, when};
+use crate::files::Caller;
+
+pub(super) struct UdpSocket {
+    common: Common,
+    endpoint: Endpoint,
+    /// It exists once the socket has a port.
+    simulated: OnceCell<net::UdpSocket>,
+}
+
+impl UdpSocket {
+    pub(super) fn new(common: Common, ports: &Rc<Ports>) -> Self {
+        Self { endpoint: Endpoint::new(&common.options, ports), common, simulated: OnceCell::new() }
+    }
+
+    /// The simulated socket. An unbound one gets a port first.
+    fn ensure_bound(&self) -> nix::Result<&net::UdpSocket> {
+        let claim = self.endpoint.ensure_bound(&self.common.options)?;
+        Ok(self.simulated.get_or_init(|| net::UdpSocket::bind_unchecked(claim.address)))
+    }
+
+    fn status(&self) -> SocketStatus {
+        self.simulated.get().map(net::UdpSocket::status).unwrap_or_default()
+    }
+
+    /// The ancillary data that the options ask for (ip(7), ipv6(7)).
+    fn ancillary(&self, sender: IpAddr) -> Vec<Ancillary> {
+        let own = self.endpoint.ports.node.ip();
+        // A datagram does not keep its destination. At a wildcard, it is the address that the sender most likely used.
+        let destination = match self.endpoint.local.get().ip() {
+            ip if !ip.is_unspecified() => ip,
+            _ if sender.is_ipv6() => sender,
+            _ if sender.is_loopback() => Ipv4Addr::LOCALHOST.into(),
+            _ => own,
+        };
+        let index = Interface::index_for(destination);
+        let mut list = Vec::new();
+        let mut add = |level, option, kind, parts: &[&[u8]]| {
+            if self.common.options.is_on(level, option) {
+                list.push(Ancillary { level, kind, data: parts.concat() });
+            }
+        };
+        let long = match destination {
+            IpAddr::V4(ip) => ip.to_ipv6_mapped(),
+            IpAddr::V6(ip) => ip,
+        };
+        add(
+            libc::IPPROTO_IPV6,
+            libc::IPV6_RECVPKTINFO,
+            libc::IPV6_PKTINFO,
+            &[&long.octets(), bytes_of(&index)],
+        );
+        if let IpAddr::V4(ip) = destination {
+            add(
+                libc::IPPROTO_IP,
+                libc::IP_PKTINFO,
+                libc::IP_PKTINFO,
+                &[bytes_of(&index), &ip.octets(), &ip.octets()],
+            );
+            add(libc::IPPROTO_IP, libc::IP_RECVTTL, libc::IP_TTL, &[bytes_of(&HOP_LIMIT)]);
+            add(libc::IPPROTO_IP, libc::IP_RECVTOS, libc::IP_TOS, &[&[0]]);
+        } else {
+            add(libc::IPPROTO_IPV6, libc::IPV6_RECVHOPLIMIT, libc::IPV6_HOPLIMIT, &[bytes_of(&HOP_LIMIT)]);
+            add(libc::IPPROTO_IPV6, libc::IPV6_RECVTCLASS, libc::IPV6_TCLASS, &[bytes_of(&0_i32)]);
+        }
+        list
+    }
+}
+
+impl Socket for UdpSocket {
+    fn common(&self) -> &Common {
+        &self.common
+    }
+
+    fn state(&self) -> State {
+        if self.endpoint.peer.get().is_some() { State::Established } else { State::Closed }
+    }
+
+    fn readiness(&self) -> i16 {
+        let status = self.status();
+        self.common.readiness()
+            | libc::POLLOUT
+            | when(status.waiting.is_some(), libc::POLLIN)
+            | when(status.has_error, libc::POLLERR)
+    }
+
+    fn edges(&self) -> u64 {
+        self.common.edges.get() + self.status().events
+    }
+
+    fn local_name(&self) -> SocketName {
+        self.endpoint.name(self.endpoint.local.get())
+    }
+
+    fn peer_name(&self) -> Option<SocketName> {
+        self.endpoint.peer.get().map(|peer| self.endpoint.name(peer))
+    }
+
+    fn bind(&self, name: &SocketName, _: &Caller<'_>) -> nix::Result<()> {
+        self.endpoint.bind(name, &self.common.options)?;
+        self.ensure_bound().map(drop)
+    }
+
+    fn connect(&self, name: &SocketName, _: &Caller<'_>) -> nix::Result<()> {
+        if *name == SocketName::Unspecified {
+            self.endpoint.disconnect();
+        } else {
+            let route = self.endpoint.route(name, &self.common.options)?;
+            self.ensure_bound()?;
+            self.endpoint.connect(route, &self.common.options)?;
+        }
+        if let Some(simulated) = self.simulated.get() {
+            simulated.set_peer(self.endpoint.peer.get());
+        }
+        Ok(())
+    }
+
+    fn send(&self, bytes: &[u8], envelope: &Envelope, _: &Caller<'_>) -> nix::Result<usize> {
+        let simulated = self.ensure_bound()?;
+        let local = self.endpoint.local.get();
+        let route = match &envelope.to {
+            Some(SocketName::Internet(to)) if to.port() == 0 => return Err(Errno::EINVAL),
+            Some(name) => self.endpoint.route(name, &self.common.options)?,
+            None => Route {
+                source: local.ip(),
+                destination: self.endpoint.peer.get().ok_or(Errno::EDESTADDRREQ)?,
+            },
+        };
+        if self.common.shut.get().writing {
+            return Err(Errno::EPIPE);
+        }
+        simulated
+            .send_from(SocketAddr::new(route.source, local.port()), route.destination, bytes)
+            .map_err(errno)
+    }
+
+    fn receive(&self, room: usize, peeks: bool) -> nix::Result<Received> {
+        let (bytes, sender) = self.simulated.get().ok_or(Errno::EAGAIN)?.try_receive(peeks).map_err(errno)?;
+        let datagram = Received::datagram(bytes, room, Some(self.endpoint.name(sender)));
+        Ok(Received { ancillary: self.ancillary(sender.ip()), ..datagram })
+    }
+
+    /// Without a peer it fails, but still has its effect (`inet_shutdown` in Linux's `net/ipv4/af_inet.c`).
+    fn shut_down(&self, directions: Directions) -> nix::Result<()> {
+        self.common.shut_down(directions);
+        self.endpoint.peer.get().map(drop).ok_or(Errno::ENOTCONN)
+    }
+
+    fn take_error(&self) -> Option<Errno> {
+        self.simulated.get().filter(|_| self.status().has_error)?.try_receive(true).err().map(errno)
+    }
+
+    fn unread(&self) -> usize {
+        self.status().waiting.unwrap_or(0)
+    }
+
+    fn apply_options(&self) {
+        self.endpoint.apply_options(&self.common.options);
+    }
+}
