@@ -249,8 +249,8 @@ fn exit_is_a_finding_with_the_last_output_and_silence_is_no_pass() {
     has(&run("sh -c 'echo last words >&2; exit 7'").exits(1).out, &["sh exited with status 7", "last words"]);
     has(&run("sh -c 'kill -ABRT $$'").exits(1).out, &["sh was ended by SIGABRT"]);
     has(
-        &run("sh -c 'mkfifo f; sleep 9'").exits(3).out,
-        &["no operation was answered: port 9 of n1", "unsupported mknod"],
+        &run("sh -c 'ipcmk -Q; sleep 9'").exits(3).out,
+        &["no operation was answered: port 9 of n1", "unsupported msgget"],
     );
     let elsewhere = "/usr/bin/python3 -m http.server --bind 127.0.0.1 80";
     has(&run(elsewhere).exits(3).out, &["n1 listened on 127.0.0.1:80"]);

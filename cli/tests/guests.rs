@@ -172,14 +172,13 @@ fn pattern_sees_a_line_that_is_not_flushed_or_is_coloured() {
 #[test]
 fn node_that_stops_at_a_gap_makes_the_run_inconclusive() {
     let Some(dir) = dir("guest-gaps", &[]) else { return };
-    let reuse = "import socket\n[socket.create_server(('', 80), reuse_port=True) for _ in range(2)]";
     for (script, gap, error) in [
-        ("os.mkfifo('f')", "mknod", "Function not implemented"),
-        ("open('/proc/cpuinfo')", "/proc/cpuinfo", "FileNotFoundError"),
+        ("os.sched_rr_get_interval(0)", "sched_rr_get_interval", "Function not implemented"),
+        ("open('/proc/zoneinfo')", "/proc/zoneinfo", "FileNotFoundError"),
         ("fcntl.ioctl(0, 0x1234)", "ioctl 0x1234", "Inappropriate ioctl"),
-        (reuse, "SO_REUSEPORT", "Address already in use"),
+        ("import socket\nsocket.socket(socket.AF_CAN)", "address family 29", "Address family not supported"),
         ("libc.syscall(425, 0, 0)\nsys.exit('no ring')", "io_uring_setup", "no ring"),
-        ("try: os.copy_file_range(0, 1, 1)\nfinally: os.getppid()", "copy_file_range", "OSError"),
+        ("try: os.listxattr()\nfinally: os.getppid()", "listxattr", "OSError"),
     ] {
         has(&run_script(&dir, script, "").exits(3).out, &[&format!("does not support: {gap}"), error]);
     }
@@ -188,10 +187,29 @@ fn node_that_stops_at_a_gap_makes_the_run_inconclusive() {
 #[test]
 fn gap_excuses_no_stop_after_a_probe_an_answer_or_a_fault() {
     let Some(dir) = dir("guest-probes", &[]) else { return };
-    let probes = "import socket, threading\nsocket.create_server(('', 80), reuse_port=True)\nos.path.exists('/proc/cpuinfo')\nthreading.Thread().start()\nopen('missing')";
-    has(&run_script(&dir, probes, "").exits(1).out, &["/proc/cpuinfo"]);
-    run_script(&dir, &format!("{SERVE}; time.sleep(1); os.mkfifo('f')"), "").exits(1);
-    run_script(&dir, "time.sleep(2)\nos.mkfifo('f')", &fault("kill", "1s")).exits(1);
+    let probes = "import socket, threading\nsocket.socket().setsockopt(6, socket.TCP_DEFER_ACCEPT, 1)\nos.path.exists('/proc/zoneinfo')\nthreading.Thread().start()\nopen('missing')";
+    has(&run_script(&dir, probes, "").exits(1).out, &["/proc/zoneinfo"]);
+    run_script(&dir, &format!("{SERVE}; time.sleep(1); os.sched_rr_get_interval(0)"), "").exits(1);
+    run_script(&dir, "time.sleep(2)\nos.sched_rr_get_interval(0)", &fault("kill", "1s")).exits(1);
+}
+
+#[test]
+fn scenario_sets_the_cores_and_the_memory_that_a_command_sees() {
+    let Some(dir) = dir("guest-size", &[]) else { return };
+    let script = "sys.exit(f'{os.cpu_count()} {len(os.sched_getaffinity(0))} {open(\"/proc/meminfo\").read().split()[1]} kB')";
+    has(&run_script(&dir, script, "").exits(1).out, &["1 1 4194304 kB"]);
+    has(&run_script(&dir, script, "[cpu]\ncores = 6\nmemory = '1GiB'").exits(1).out, &["6 6 1048576 kB"]);
+    has(&run_script(&dir, "", "[cpu]\ncores = 0").exits(2).err, &["1 to 256 cores"]);
+}
+
+#[test]
+fn files_lie_anywhere_in_the_tree_and_may_be_programs() {
+    let Some(dir) = dir("guest-files", &[]) else { return };
+    let files = "files = { '/etc/own/conf' = 'first', '/run/own' = 'volatile', '/opt/start' = \"#!/bin/sh\\necho $(cat /etc/own/conf /run/own); printf second > /etc/own/conf; sleep 99\" }";
+    let more = format!("{files}\noutput.fail = 'secondvolatile'\n{}", fault("kill", "1s"));
+    dir.write("g.toml", scenario("/opt/start", &more));
+    has(&dir.line("run g.toml").exits(1).out, &["n1 printed: secondvolatile"]);
+    has(&run_script(&dir, "", "files.'/proc/own' = ''").exits(2).err, &["read-only"]);
 }
 
 #[test]

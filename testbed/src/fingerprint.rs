@@ -16,6 +16,9 @@ use sha2::{Digest as _, Sha256};
 pub struct Fingerprints {
     /// The model of the processor.
     pub cpu: String,
+    /// The version of the Linux that commands saw. It is 0 up to Seedbed 0.3.0.
+    #[serde(default)]
+    pub linux: u32,
     /// The SHA-256 of each program and each other file that a guest has read, by its path.
     pub files: BTreeMap<String, String>,
     /// The SHA-256 of the names in each folder that a guest has listed, by its path.
@@ -25,8 +28,11 @@ pub struct Fingerprints {
 impl Fingerprints {
     /// The fingerprints of a run that has just ended.
     pub fn of(guests: &GuestReport) -> Self {
-        let mut this =
-            Self { cpu: examine_host().map(|host| host.cpu_model).unwrap_or_default(), ..Self::default() };
+        let mut this = Self::default();
+        if let Ok(host) = examine_host() {
+            this.cpu = host.cpu_model;
+            this.linux = host.linux_version;
+        }
         for path in &guests.host_paths {
             let table = if path.is_dir() { &mut this.folders } else { &mut this.files };
             table.extend(hash(path).map(|hash| (path.display().to_string(), hash)));
@@ -34,8 +40,15 @@ impl Fingerprints {
         this
     }
 
-    /// How the processor and the files of a later run differ from these, a sentence each.
+    /// How the Linux, the processor and the files of a later run differ from these, a sentence each.
     pub fn differences(&self, later: &Self) -> Vec<String> {
+        // Another Linux makes programs read other files, so the rest would only distract.
+        if self.linux != later.linux {
+            return vec![format!(
+                "the Linux that commands see was version {}, and is now version {}",
+                self.linux, later.linux
+            )];
+        }
         let cpu =
             (self.cpu != later.cpu).then(|| format!("the CPU was {}, and is now {}", self.cpu, later.cpu));
         let new = later.files.keys().filter(|path| !self.files.contains_key(*path));

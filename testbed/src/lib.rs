@@ -55,7 +55,7 @@ pub use contract::{Bug, Bugs, Control, Engine, EngineError, NodeId, Seed, Time, 
 pub use explore;
 pub use registry::{run_spec, run_spec_within};
 pub use report::{Report, TransactionCounts, Verdict};
-pub use sim::{Digest, DiskEntry, FileView};
+pub use sim::{Digest, DiskEntry, FileKind, FileView};
 #[cfg(feature = "built-in")]
 pub use storage;
 pub use {checker, timeline, view};

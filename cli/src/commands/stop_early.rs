@@ -8,7 +8,7 @@ use std::time::Duration;
 use testbed::replay::SavedRun;
 use testbed::timeline::NodeNames;
 use testbed::units::format_duration;
-use testbed::{DiskEntry, FileView, NodeId, RunContext, RunResult, RunSpec, Time};
+use testbed::{DiskEntry, FileKind, FileView, NodeId, RunContext, RunResult, RunSpec, Time};
 
 use super::replay::chapter;
 use crate::args::ReplayArgs;
@@ -93,7 +93,7 @@ fn keep(run: &RunResult, names: &NodeNames, folder: &Path) -> io::Result<()> {
         for DiskEntry { path, file, .. } in disk {
             let path = root.join(&**path);
             fs::create_dir_all(if file.is_some() { path.parent().unwrap_or(&root) } else { &path })?;
-            file.iter().try_for_each(|view| copy(view, File::create_new(&path)?))?;
+            file.iter().try_for_each(|view| keep_file(view, &path))?;
         }
     }
     for (machine, lines) in run.guests.iter().flat_map(|guests| &guests.output) {
@@ -102,6 +102,15 @@ fn keep(run: &RunResult, names: &NodeNames, folder: &Path) -> io::Result<()> {
     }
     let core_error = run.guests.as_ref().and_then(|guests| guests.core_error.as_ref());
     core_error.map_or(Ok(()), |error| Err(io::Error::other(format!("a core file is incomplete: {error}"))))
+}
+
+/// A link becomes a file that holds its target, because an absolute target would lead into the host's files.
+fn keep_file(view: &FileView, path: &Path) -> io::Result<()> {
+    let mut file = File::create_new(path)?;
+    match view.attributes().map(|attributes| attributes.kind) {
+        Some(FileKind::Link(target)) => writeln!(file, "link to {}", target.display()),
+        _ => copy(view, file),
+    }
 }
 
 fn copy(view: &FileView, mut file: File) -> io::Result<()> {

@@ -34,6 +34,8 @@ pub(crate) const NAME_BYTES_MAX: usize = 15;
 pub(crate) struct Scheduling {
     pub(crate) nice: i32,
     pub(crate) policy: i32,
+    /// The class and the level of ioprio_set(2).
+    pub(crate) io_priority: u16,
     /// The allowed cores in order, unless all are.
     pub(crate) cores: Option<Vec<u32>>,
 }

@@ -76,3 +76,10 @@ fn power_loss_never_takes_the_old_content_of_a_file_of_the_base() {
         assert_eq!(Vec::from_iter(outcomes), ["['appended'] old", "['appended'] oldnew"]);
     }
 }
+
+#[test]
+fn changed_file_of_the_machine_keeps_its_content() {
+    let Some(lab) = Lab::new(1) else { return };
+    let run = lab.run("open('/etc/hostname', 'a').write('more')\nprint(open('/etc/hostname').read())");
+    assert_eq!(run.lines, ["n1", "more"]);
+}

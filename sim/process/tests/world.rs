@@ -181,7 +181,7 @@ time.sleep(0.1); print('unlocks'); libc.pthread_spin_unlock(lock)";
 }
 
 #[test]
-fn guest_lists_its_interfaces_and_their_addresses() {
+fn guest_lists_its_interfaces_addresses_and_routes() {
     const SCRIPT: &str = "
 import socket, struct
 print(socket.if_nameindex())
@@ -189,9 +189,16 @@ kernel = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW)
 kernel.send(struct.pack('IHHIIB', 17, 22, 0x301, 1, 0, socket.AF_INET))
 addresses = kernel.recv(4096)
 size = struct.unpack_from('I', addresses)[0]
-print([socket.inet_ntoa(addresses[at:at + 4]) for at in (28, size + 28)])";
+print([socket.inet_ntoa(addresses[at:at + 4]) for at in (28, size + 28)])
+kernel.recv(4096)
+kernel.send(struct.pack('IHHIIB', 17, 26, 0x301, 2, 0, socket.AF_INET))
+route = kernel.recv(4096)
+print(socket.inet_ntoa(route[32:36]), route[17])";
     let Some(lab) = Lab::new(1) else { return };
-    assert_eq!(lab.run(SCRIPT).lines, ["[(1, 'lo'), (2, 'eth0')]", "['127.0.0.1', '10.0.0.1']"]);
+    assert_eq!(
+        lab.run(SCRIPT).lines,
+        ["[(1, 'lo'), (2, 'eth0')]", "['127.0.0.1', '10.0.0.1']", "10.0.0.0 8"]
+    );
 }
 
 #[test]

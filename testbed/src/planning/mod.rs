@@ -10,8 +10,7 @@ mod maelstrom;
 pub(crate) mod schedule;
 mod workloads;
 
-use std::num::NonZeroU32;
-use std::num::NonZeroU64;
+use std::num::{NonZeroU16, NonZeroU32, NonZeroU64};
 use std::time::Duration;
 
 use contract::{Bug, Bugs, Membership, NodeId, Seed, Time};
@@ -156,6 +155,10 @@ impl Scenario {
                 Some(choices.make("cpu.poll-slack", &file.cpu.poll_slack)).filter(|it| !it.is_zero());
             spec.settings.ext4 = self.persistence(choices) == Some(EXT4_ORDERED);
             spec.settings.sparse_files = true;
+            let cores = file.cpu.cores.as_ref().map(|given| choices.make("cpu.cores", &given.value));
+            spec.settings.guest_cores = cores.and_then(NonZeroU16::new);
+            let memory = file.cpu.memory.as_ref().map(|given| choices.make("cpu.memory", &given.value).0);
+            spec.settings.guest_memory = memory.and_then(NonZeroU64::new);
         }
         spec.settings.sync_covers_name = file.disk.sync_covers_name;
         spec.settings.page_cache = self.page_cache(choices);

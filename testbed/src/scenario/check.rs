@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use checker::Consistency;
 use contract::placement::{GROUPS_MAX, SERVERS_MAX};
-use sim::config::Machine;
 
 use super::decode::WithSpan;
 use super::diagnostic::ProblemList;
 use super::fault::{self, FaultSpec, SwarmSpec};
 use super::fault_details::SwarmOperator;
+use super::hardware::{check_guest_size, check_machine, check_page_cache};
 use super::latency::Latency;
 use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
-use super::sections::{Cluster, Disk, Engine, File, Workload};
+use super::sections::{Cluster, Engine, File, Workload};
 use super::{calls, maelstrom, sql};
 use crate::Recorded;
 use crate::limits::{self, RunSize};
@@ -69,6 +69,7 @@ pub(super) fn check(
     check_suspicion(&file.cluster, problems);
     check_engine(&file.engine, problems);
     check_page_cache(&file.disk, problems);
+    check_guest_size(&file.cpu, problems);
     check_phases(file, problems);
     super::comparison::check(&file.compare, problems);
     check_machine(file, problems);
@@ -214,20 +215,6 @@ fn check_service(file: &File, problems: &mut ProblemList) {
     }
 }
 
-fn check_page_cache(disk: &Disk, problems: &mut ProblemList) {
-    if let Some(extent) = &disk.extent {
-        at_least(extent, ByteSize(4 << 10), "an extent holds at least 4KiB", problems);
-    }
-    match (&disk.page_cache, &disk.read_ahead) {
-        (Some(size), _) => at_least(size, ByteSize(64 << 10), "a page cache holds at least 64KiB", problems),
-        (None, Some(ahead)) => {
-            let message = "`read-ahead` has no effect while the page cache holds everything";
-            problems.add_with_help::<()>(ahead.span.clone(), message, "give `page-cache`, too");
-        }
-        (None, None) => {}
-    }
-}
-
 /// Checks that the preload and the warm-up leave time to measure.
 fn check_phases(file: &File, problems: &mut ProblemList) {
     let preloads = file.workloads.iter().filter_map(|workload| workload.value.preload.as_ref());
@@ -368,7 +355,7 @@ fn check_zones(file: &File, nodes: u16, problems: &mut ProblemList) {
     }
 }
 
-fn at_least<T: ScalarValue>(
+pub(super) fn at_least<T: ScalarValue>(
     field: &WithSpan<RandomizableField<T>>,
     least: T,
     message: &str,
@@ -379,7 +366,7 @@ fn at_least<T: ScalarValue>(
     }
 }
 
-fn within<T: ScalarValue>(
+pub(super) fn within<T: ScalarValue>(
     given: &WithSpan<RandomizableField<T>>,
     allowed: RangeInclusive<T>,
     message: &str,
@@ -390,28 +377,7 @@ fn within<T: ScalarValue>(
     }
 }
 
-fn check_machine(file: &File, problems: &mut ProblemList) {
-    let Some(WithSpan { value: given, span }) = &file.machine else { return };
-    if registry::is_program(file.cluster.protocol.text) {
-        let help = "remove [machine]; [cpu] gives a program's messages a cost";
-        problems.add_with_help::<()>(span.clone(), "only protocols can share a machine", help);
-    }
-    at_least(&given.cores, 1, "a machine has at least one core", problems);
-    let of_cpu =
-        [&given.per_switch, &given.per_packet, &given.per_entry, &given.per_flush, &given.per_file_kib];
-    for cost in of_cpu.into_iter().chain([&given.per_flushed_kib]) {
-        within(cost, Duration::ZERO..=Machine::COST_MAX, "a machine's cost is at most 1s", problems);
-    }
-    within(
-        &given.slowdown,
-        Multiplier(1.0)..=Multiplier(Machine::SLOWDOWN_MAX),
-        "a slowdown is from 1 to 100",
-        problems,
-    );
-    given.wake_up.iter().for_each(|latency| check_latency(latency, problems));
-}
-
-fn check_latency(latency: &WithSpan<Latency>, problems: &mut ProblemList) {
+pub(super) fn check_latency(latency: &WithSpan<Latency>, problems: &mut ProblemList) {
     let message = match &latency.value {
         Latency::Uniform(uniform) if uniform.min.max() > uniform.max.min() => "`min` is above `max`",
         Latency::LogNormal(log_normal) if log_normal.median.max() > log_normal.p99.min() => {

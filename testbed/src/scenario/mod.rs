@@ -30,6 +30,7 @@ pub(crate) mod fault;
 pub(crate) mod fault_details;
 mod fault_targets;
 pub(crate) mod geography;
+mod hardware;
 mod known;
 pub(crate) mod latency;
 pub(crate) mod maelstrom;

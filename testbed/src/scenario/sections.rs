@@ -328,7 +328,7 @@ section! {
         "drift" drift: RandomizableField<u32> = "0",
     }
 
-    /// CPU cost of messages.
+    /// CPU cost of messages, and the size of a command's machine.
     Cpu {
         /// CPU time per message sent or received.
         "per-message" per_message: RandomizableField<Duration> = "0s",
@@ -338,6 +338,10 @@ section! {
         "per-entry" per_entry: RandomizableField<Duration> = "0s",
         /// How much longer a command's thread may sleep if it only polls, as Go's monitor does. That saves real time.
         "poll-slack" poll_slack: RandomizableField<Duration> = "10ms",
+        /// The cores that a command sees, from 1 to 256. The default is 1. Its threads still take turns.
+        "cores" cores: Option<WithSpan<RandomizableField<u16>>>,
+        /// The memory that the commands of a node see and may use, from 64MiB to 1024GiB. The default is 4GiB.
+        "memory" memory: Option<WithSpan<RandomizableField<ByteSize>>>,
     }
 
     /// A shared machine. Each cost is at most 1s.

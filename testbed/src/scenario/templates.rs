@@ -97,13 +97,17 @@ impl TemplateReader<'_> {
             list.into_iter().for_each(|list| *field = self.commands(list));
         }
         for (path, _) in &given.files.0 {
-            let is_absolute_elsewhere = path.value.starts_with('/')
-                && !["/data/", "/tmp/"].iter().any(|it| path.value.starts_with(it));
-            if is_absolute_elsewhere || path.value.split('/').any(|name| name == "..") {
+            if path.value.split('/').any(|name| name == "..") {
                 self.refuse(
                     &path.span,
-                    "a node can write only to {data} and /tmp",
-                    "give a relative path, which lies in {data}",
+                    "the path of a file has no `..`",
+                    "give an absolute path, or one within {data}",
+                );
+            } else if ["/proc/", "/sys/", "{here}/"].iter().any(|it| path.value.starts_with(it)) {
+                self.refuse(
+                    &path.span,
+                    "this folder is read-only",
+                    "give another path; a relative one lies in {data}",
                 );
             }
         }

@@ -109,6 +109,28 @@ impl Call<'_> {
         Ok(0)
     }
 
+    /// The kinds of `include/uapi/linux/ioprio.h` are those of getpriority(2), plus one.
+    pub(super) fn io_priority(&self, which: u32, id: Pid) -> Reply {
+        let threads = self.threads_by_kind(which.wrapping_sub(1), id)?;
+        Ok(threads.iter().map(|thread| thread.scheduling.borrow().io_priority).min().unwrap_or(0).into())
+    }
+
+    /// The disk ignores it, as Linux's scheduler `none` does.
+    pub(super) fn set_io_priority(&self, which: u32, id: Pid, priority: u16) -> Reply {
+        const LEVEL_BITS: u16 = 13;
+        const REAL_TIME: u16 = 1;
+        const IDLE: u16 = 3;
+        match priority >> LEVEL_BITS {
+            REAL_TIME => return Err(Errno::EPERM.into()),
+            class if class > IDLE => return Err(Errno::EINVAL.into()),
+            _ => {}
+        }
+        for thread in self.threads_by_kind(which.wrapping_sub(1), id)? {
+            thread.scheduling.borrow_mut().io_priority = priority;
+        }
+        Ok(0)
+    }
+
     /// Lets the other threads run for a moment.
     pub(super) async fn yield_now(&self) -> Reply {
         self.kernel.delay(2_000..8_000).await;

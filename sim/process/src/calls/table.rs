@@ -315,7 +315,9 @@ table! { |call|
     getcpu(core: Ptr<u32>, node: Ptr<u32>) => emulated(call.current_core(core, node));
     getpriority(which: u32, id: Pid) => emulated(call.priority(which, id));
     setpriority(which: u32, id: Pid, nice: i32) => emulated(call.set_priority(which, id, nice));
-    sched_getattr | sched_setattr | ioprio_get | ioprio_set() => refused(ENOSYS, OPTIONAL);
+    ioprio_get(which: u32, id: Pid) => emulated(call.io_priority(which, id));
+    ioprio_set(which: u32, id: Pid, priority: u32) => emulated(call.set_io_priority(which, id, priority as u16));
+    sched_getattr | sched_setattr() => refused(ENOSYS, OPTIONAL);
 }
 
 "Signals" {

@@ -7,8 +7,7 @@ use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::{self, File};
-use std::io::Write as _;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
@@ -283,8 +282,8 @@ impl Base {
         match &file.source {
             Source::Host(real) => File::open(real).map_err(host_errno),
             Source::Text(text) => {
-                let mut real = File::from(memfd_create("text", MFdFlags::MFD_CLOEXEC)?);
-                real.write_all(text.as_bytes()).map_err(host_errno)?;
+                let real = File::from(memfd_create("text", MFdFlags::MFD_CLOEXEC)?);
+                real.write_all_at(text.as_bytes(), 0).map_err(host_errno)?;
                 Ok(real)
             }
         }

@@ -1,4 +1,4 @@
-//! Lists the machine's interfaces and addresses, as `getifaddrs` and Go's `net.Interfaces` ask for them (rtnetlink(7)).
+//! Lists the machine's interfaces, addresses and routes, as `getifaddrs` and Go's `net.Interfaces` ask for them (rtnetlink(7)).
 //!
 //! Any other request is refused in the way that makes `ss` read `/proc/net` instead. Nothing changes, so no group has events.
 
@@ -49,6 +49,21 @@ struct AddressHeader {
     index: u32,
 }
 
+/// `struct rtmsg` of `include/uapi/linux/rtnetlink.h`.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+struct RouteHeader {
+    family: u8,
+    prefix_bits: u8,
+    source_bits: u8,
+    service: u8,
+    table: u8,
+    protocol: u8,
+    scope: u8,
+    kind: u8,
+    flags: u32,
+}
+
 /// `struct rtattr` of `include/uapi/linux/rtnetlink.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
@@ -80,6 +95,7 @@ impl NetlinkSocket {
     /// The datagrams that answer a request.
     fn answer(&self, request: MessageHeader, body: &[u8], interfaces: &[Interface]) -> Vec<Vec<u8>> {
         let is_dump = i32::from(request.flags) & libc::NLM_F_DUMP != 0;
+        let family = body.first().map_or(libc::AF_UNSPEC, |family| i32::from(*family));
         let message = |kind: u16, flags: i32, body: &[u8]| {
             let len = (size_of::<MessageHeader>() + body.len()) as u32;
             let header = MessageHeader { len, kind, flags: flags as u16, port: self.port.get(), ..request };
@@ -98,8 +114,11 @@ impl NetlinkSocket {
                     None => error(Errno::ENODEV),
                 };
             }
+            libc::RTM_GETROUTE if is_dump => {
+                let routed = interfaces.iter().filter(|it| !it.is_loopback() && family != libc::AF_INET6);
+                (libc::RTM_NEWROUTE, routed.map(route).collect())
+            }
             libc::RTM_GETADDR if is_dump => {
-                let family = body.first().map_or(libc::AF_UNSPEC, |family| i32::from(*family));
                 let version_4 = interfaces.iter().filter(|_| family != libc::AF_INET6).map(address_4);
                 let version_6 = interfaces.iter().filter(|it| it.is_loopback() && family != libc::AF_INET);
                 (libc::RTM_NEWADDR, version_4.chain(version_6.map(address_6)).collect())
@@ -222,6 +241,26 @@ fn address_4(interface: &Interface) -> Vec<u8> {
 fn address_6(loopback: &Interface) -> Vec<u8> {
     let header = address_header(loopback, libc::AF_INET6, Ipv6Addr::BITS);
     [header, attribute(libc::IFA_ADDRESS, &Ipv6Addr::LOCALHOST.octets())].concat()
+}
+
+/// The `struct rtmsg` of an interface's own network, with its attributes.
+fn route(interface: &Interface) -> Vec<u8> {
+    let header = RouteHeader {
+        family: libc::AF_INET as u8,
+        prefix_bits: Interface::NETMASK.to_bits().count_ones() as u8,
+        table: libc::RT_TABLE_MAIN,
+        protocol: libc::RTPROT_KERNEL,
+        scope: libc::RT_SCOPE_LINK,
+        kind: libc::RTN_UNICAST,
+        ..RouteHeader::zeroed()
+    };
+    let parts = [
+        bytes_of(&header).to_vec(),
+        attribute(libc::RTA_DST, &(interface.address & Interface::NETMASK).octets()),
+        attribute(libc::RTA_PREFSRC, &interface.address.octets()),
+        attribute(libc::RTA_OIF, bytes_of(&interface.index)),
+    ];
+    parts.concat()
 }
 
 fn name_attribute(kind: u16, interface: &Interface) -> Vec<u8> {

@@ -1,11 +1,13 @@
-"""The user, the scheduler, the machine and /proc/self."""
+"""The user, the scheduler, the machine and /proc."""
 
 import os
 import resource
+import signal
+import socket
 import sys
 import threading
 
-from show import content, filled, new, pack, raw, run, show, show_filled, show_raw, spawn, status, unpack, zeros
+from show import content, filled, new, pack, raw, run, show, show_filled, show_raw, spawn, status, unpack, until, zeros
 
 PR_SET_NAME = 15
 PR_GET_NAME = 16
@@ -56,7 +58,10 @@ def scheduling() -> None:
     show_raw("setpriority back up", os.PRIO_PROCESS, 0, 0)
     show_raw("getpriority", os.PRIO_PROCESS)
     show_raw("getpriority of no kind", 9)
-    status(spawn(lambda: show("inherited", lambda: (os.nice(0), os.sched_getscheduler(0)))))
+    for kind in (2, 1, 5):
+        show_raw(f"ioprio_set class {kind}", 1, 0, kind << 13 | 6)
+    show_raw("ioprio_get of no kind", 9)
+    status(spawn(lambda: show("inherited", lambda: (os.nice(0), os.sched_getscheduler(0), raw("ioprio_get", 1)))))
 
 
 def machine() -> None:
@@ -116,4 +121,26 @@ def own_process() -> None:
     done.set()
 
 
-run(identity, scheduling, machine, own_descriptors, own_process)
+def other_process() -> None:
+    child = spawn(signal.pause)
+
+    def state() -> bytes:
+        return content(f"/proc/{child}/stat").split()[2]
+
+    show("listed", lambda: str(child) in os.listdir("/proc"))
+    for number, letter in ((signal.SIGSTOP, b"T"), (signal.SIGCONT, b"S"), (signal.SIGKILL, b"Z")):
+        os.kill(child, number)
+        show(f"state {letter!r}", lambda: until(lambda: state() == letter))
+    status(child)
+    show("reaped", state)
+
+
+def socket_table() -> None:
+    listener = socket.create_server(("127.0.0.1", 0))
+    address = f"0100007F:{listener.getsockname()[1]:04X}"
+    rows = [line.split() for line in content("/proc/net/tcp").decode().splitlines()]
+    row = next(row for row in rows if row[1] == address and row[3] == "0A")
+    show("listener", lambda: (row[2], os.readlink(f"/proc/self/fd/{listener.fileno()}") == f"socket:[{row[9]}]"))
+
+
+run(identity, scheduling, machine, own_descriptors, own_process, other_process, socket_table)

@@ -5,7 +5,7 @@ import os
 import threading
 from mmap import MAP_ANONYMOUS, MAP_PRIVATE, MAP_SHARED, PROT_READ, PROT_WRITE
 
-from show import PAGE, libc, new, pack, raw, run, show, show_filled, show_raw, spawn, status, until, zeros
+from show import PAGE, libc, new, pack, raw, run, show, show_filled, show_raw, spawn, status, unpack, until, zeros
 
 MS_ASYNC = 1
 MS_SYNC = 4

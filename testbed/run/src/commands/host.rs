@@ -3,11 +3,11 @@
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use contract::{NodeId, Seed, Time};
-use process::{Command, Exit, Linux, MappedFiles, StartError};
+use process::{Command, DATA, Exit, Linux, MappedFiles, StartError};
 use program::{Machine, Packet, Shared};
 use sim::{World, WorldConfig};
 
@@ -21,6 +21,8 @@ pub struct HostFacts {
     pub cpu_model: String,
     /// Whether guests can be kept from using `RDRAND`.
     pub hides_rdrand: bool,
+    /// The version of the Linux that commands see.
+    pub linux_version: u32,
 }
 
 /// Supervises `true` to its end.
@@ -41,9 +43,11 @@ pub fn examine_host() -> io::Result<HostFacts> {
     });
     while world.next(Time::FAR).is_some() {}
     match exit.take() {
-        Some(Ok(Exit::Status(0))) => {
-            Ok(HostFacts { cpu_model: process::cpu_model(), hides_rdrand: process::can_hide_rdrand() })
-        }
+        Some(Ok(Exit::Status(0))) => Ok(HostFacts {
+            cpu_model: process::cpu_model(),
+            hides_rdrand: process::can_hide_rdrand(),
+            linux_version: process::LINUX_VERSION,
+        }),
         Some(Ok(exit)) => Err(io::Error::other(format!("a supervised `true` {exit}"))),
         Some(Err(StartError::Host(error))) => Err(error),
         Some(Err(other)) => Err(io::Error::other(other)),
@@ -51,9 +55,16 @@ pub fn examine_host() -> io::Result<HostFacts> {
     }
 }
 
-/// The first program of a run that this machine lacks.
+/// The first program of a run that this machine lacks, and that is none of the scenario's `files`.
 pub fn missing_program(spec: &RunSpec) -> Option<String> {
-    host_commands(spec).into_iter().find(|command| command.locate().is_err()).map(|command| command.program)
+    let expander = Expander::new(spec, spec.system.commands.as_ref()?);
+    let given = expander.nodes().flat_map(|node| expander.files(node));
+    let given = BTreeSet::from_iter(given.map(|(path, _)| Path::new(DATA).join(path)));
+    let is_given = |command: &Command| {
+        command.program.contains('/') && given.contains(&Path::new(DATA).join(&command.program))
+    };
+    let missing = expander.host_commands().into_iter().find(|it| !is_given(it) && it.locate().is_err());
+    missing.map(|command| command.program)
 }
 
 /// The programs of a run, and the files among their arguments.

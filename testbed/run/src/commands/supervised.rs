@@ -71,7 +71,7 @@ fn supervise(
         expander: Expander::new(spec, commands),
         world: Rc::downgrade(&world),
         traps: Rc::clone(&harness.traps),
-        poll_slack: spec.settings.poll_slack.unwrap_or_default(),
+        settings: spec.settings.clone(),
         has_start_up: spec.has_start_up(),
         lifecycle: Lifecycle::new(spec.has_start_up()),
         nodes: RefCell::default(),

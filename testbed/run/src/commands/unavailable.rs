@@ -17,6 +17,8 @@ pub struct HostFacts {
     pub cpu_model: String,
     /// Whether guests can be kept from using `RDRAND`.
     pub hides_rdrand: bool,
+    /// The version of the Linux that commands see.
+    pub linux_version: u32,
 }
 
 /// Always fails.

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::rc::{Rc, Weak};
-use std::time::Duration;
 
 use contract::{Address, NodeId, Time};
 use process::{Exit, Linux, MappedFiles};
 use program::Packet;
+use sim::config::WorldSettings;
 use sim::{DiskEntry, World};
 
 use super::expansion::Expander;
@@ -27,7 +27,7 @@ pub(crate) struct Deployment {
     /// The world's tasks hold this value. A strong reference would keep them, and their processes, alive for ever.
     pub(crate) world: Weak<World<Packet>>,
     pub(crate) traps: Rc<RefCell<CallTraps>>,
-    pub(crate) poll_slack: Duration,
+    pub(crate) settings: WorldSettings,
     pub(crate) has_start_up: bool,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,

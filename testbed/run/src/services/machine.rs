@@ -61,7 +61,8 @@ impl GuestMachine {
         let observer =
             Rc::new(move |observation: Observation<'_>| observe(&observed, address, &buffers, observation));
         let linux = Rc::new(or_end(deployment, address, Linux::boot(observer, mapped)).await);
-        linux.set_poll_slack(deployment.poll_slack);
+        linux.set_poll_slack(deployment.settings.poll_slack.unwrap_or_default());
+        linux.set_size(deployment.settings.guest_cores, deployment.settings.guest_memory);
         linux.mount(deployment.expander.project.clone());
         linux.name_machines(deployment.expander.host_names());
         deployment.output.restart(address);

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use contract::{NodeId, Time};
 use futures::future::{Either, LocalBoxFuture, join_all, select, select_all};
-use process::{Command, DATA, Exit, StopSignal};
+use process::{Command, Exit, StopSignal, is_in_memory};
 use program::time::{sleep, timeout};
 
 use super::deployment::Deployment;
@@ -105,7 +105,7 @@ impl<'a> Boot<'a> {
         let was_set_up = self.deployment.node(self.node).is_set_up;
         if was_set_up && !self.machine.linux.is_disk_empty().await {
             // A program may rewrite a file on its disk, so only the files in memory are written at each start.
-            return self.write_files(|path| !Path::new(DATA).join(path).starts_with(DATA)).await;
+            return self.write_files(|path| is_in_memory(Path::new(path))).await;
         }
         let failed = |error: io::Error| format!("its disk failed during the set-up: {error}");
         self.deployment.node(self.node).is_set_up = false;

@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use contract::kv::{Op, Ret};
 use contract::{Bytes, NodeId, Time};
-use process::DATA;
+use process::path_of_stored;
 use sim::DiskEntry;
 use timeline::NodeNames;
 
@@ -227,7 +227,7 @@ impl WriteLedger {
         if !lost_power {
             return;
         }
-        let path = |file: &u64| format!("{DATA}/{}", ledger.paths[file]);
+        let path = |file: &u64| shown(&ledger.paths[file]);
         // Only the first lost write of each file and of each value is described.
         let (mut files, mut values) = (BTreeSet::new(), BTreeSet::new());
         for write in std::mem::take(&mut ledger.unsynced) {
@@ -289,12 +289,12 @@ impl WriteLedger {
         // A power loss can restore a deleted rollback journal, which undoes a commit.
         for DiskEntry { path, .. } in disk.iter().filter(|entry| !ledger.names.contains(&entry.path)) {
             let sentences = [
-                format!("{node} had removed or renamed {DATA}/{path}"),
+                format!("{node} had removed or renamed {}", shown(path)),
                 format!(
                     "that name was back after {node} lost power at {at}: a removal needs an fsync of its folder"
                 ),
             ];
-            let data = data_loss(node, at, LossCause::UnsyncedRemoval, Some(format!("{DATA}/{path}")));
+            let data = data_loss(node, at, LossCause::UnsyncedRemoval, Some(shown(path)));
             self.losses.push(Loss { data, label: None, sentences });
         }
     }
@@ -352,6 +352,11 @@ impl WriteLedger {
         }
         violation.evidence.push(format!("disk model: {}", self.model));
     }
+}
+
+/// A path of a disk, as its node sees it.
+fn shown(stored: &str) -> String {
+    path_of_stored(stored).display().to_string()
 }
 
 fn entry_of(disk: &[DiskEntry], file: u64) -> Option<&sim::FileView> {

@@ -34,7 +34,10 @@ impl FaultDetails {
 
     /// Whether it may damage a path of a node's disk.
     pub(crate) fn covers(&self, path: &str) -> bool {
-        self.files.as_ref().is_none_or(|it| glob::Pattern::new(it).is_ok_and(|pattern| pattern.matches(path)))
+        let Some(files) = &self.files else { return true };
+        // A pattern names a file outside `/data` by its absolute path.
+        let absolute = path.strip_prefix(sim::ROOT_LAYER).filter(|rest| rest.starts_with('/'));
+        glob::Pattern::new(files).is_ok_and(|pattern| pattern.matches(absolute.unwrap_or(path)))
     }
 }
 
