@@ -60,6 +60,8 @@ is_installed() {
     golang-github-coreos-bbolt-dev) [ -d /usr/share/gocode/src/go.etcd.io/bbolt ] ;;
     golang-github-hashicorp-raft-boltdb-dev) [ -d /usr/share/gocode/src/github.com/hashicorp/raft-boltdb ] ;;
     golang-go) command -v go ;;
+    iproute2) command -v ip ;;
+    libpython3.11-testsuite) [ -e /usr/lib/python3.11/test/test_os.py ] ;;
     nlohmann-json3-dev) [ -e /usr/include/nlohmann/json.hpp ] ;;
     # Debian's pgbench comes with the server. Its wrapper on the PATH comes with the client, and fails without the server.
     postgresql) pgbench --version ;;

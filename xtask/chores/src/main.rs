@@ -6,6 +6,8 @@ mod against;
 mod bench;
 mod bugs;
 mod catch_up;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod conformance;
 mod cores;
 mod cost;
 mod coverage;
@@ -66,6 +68,9 @@ enum Chore {
     /// Compare the simulated ext4 with the kernel's, on loop devices. This needs root.
     #[cfg(target_os = "linux")]
     Ext4(ext4::Ext4Args),
+    /// Run test suites of CPython and Go natively and supervised, and compare. The native runs need root.
+    #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+    Conformance(conformance::ConformanceArgs),
     /// Check that each kind of fault exposes a planted bug and spares correct code.
     Matrix {
         /// How many seeds.
@@ -175,6 +180,8 @@ fn main() -> ExitCode {
         Chore::Laws { of } => exit_code("laws", laws::run(root, of)),
         #[cfg(target_os = "linux")]
         Chore::Ext4(options) => exit_code("ext4", ext4::run(&options)),
+        #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+        Chore::Conformance(options) => exit_code("conformance", conformance::run(root, &options)),
         Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
         Chore::Bench { what, runs, rows, against, only, seconds } => {
             let peers = root.join("xtask/peers");

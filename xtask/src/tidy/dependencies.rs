@@ -79,7 +79,22 @@ const ALLOWED: &[(&str, &[&str])] = &[
         &["contract", "host", "sim", "storage", "program", "checker", "run", "testbed", "cli", "macros"],
     ),
     ("xtask", &[]),
-    ("chores", &["allocator", "pins", "contract", "host", "sim", "storage", "protocols", "testbed", "rig"]),
+    (
+        "chores",
+        &[
+            "allocator",
+            "pins",
+            "contract",
+            "host",
+            "sim",
+            "storage",
+            "protocols",
+            "program",
+            "process",
+            "testbed",
+            "rig",
+        ],
+    ),
 ];
 
 pub(super) fn check(member: &Member) -> Vec<String> {
