@@ -14,6 +14,7 @@ use crate::inotify::Inotify;
 use crate::kernel::Kernel;
 use crate::pipe::PipeEnd;
 use crate::process::Process;
+use crate::ring::Ring;
 use crate::socket::Socket;
 use crate::thread::Thread;
 use crate::timer::Timer;
@@ -71,6 +72,7 @@ pub(crate) enum Object {
     Inotify(Rc<Inotify>),
     /// A `pidfd`.
     Process(Rc<Process>),
+    Ring(Rc<Ring>),
 }
 
 pub(crate) struct Description {
@@ -137,6 +139,7 @@ impl Description {
             Object::Signals(_) => "[signalfd]",
             Object::Inotify(_) => "inotify",
             Object::Process(_) => "[pidfd]",
+            Object::Ring(_) => "[io_uring]",
         };
         format!("anon_inode:{kind}").into()
     }
@@ -172,6 +175,10 @@ impl Description {
             Object::Signals(set) => when(thread.pending_signals() & set.get() != 0, libc::POLLIN),
             Object::Inotify(inotify) => when(inotify.has_events(), libc::POLLIN),
             Object::Process(process) => when(process.exit.get().is_some(), libc::POLLIN),
+            Object::Ring(ring) => {
+                when(ring.has_completions(), libc::POLLIN)
+                    | when(ring.unsubmitted() < ring.submission_slots, libc::POLLOUT)
+            }
         };
         events
             | when(events & libc::POLLIN != 0, libc::POLLRDNORM)
@@ -188,6 +195,7 @@ impl Description {
             Object::Signals(_) => Some(thread.signals.arrivals.get() + thread.process.signals.arrivals.get()),
             Object::Inotify(inotify) => Some(inotify.edges.get()),
             Object::Process(process) => Some(process.exit.get().is_some().into()),
+            Object::Ring(ring) => Some(ring.completed.get()),
             Object::File(_) | Object::Epoll(_) => None,
         }
     }

@@ -47,6 +47,11 @@ pub(crate) enum Feature {
     AddressFamily(i32),
     /// The modes of `fallocate` that shift a file's content.
     AllocationMode,
+    /// A part of io_uring, such as an operation, with its number.
+    Ring {
+        part: &'static str,
+        number: u32,
+    },
     CpuLimit,
     /// The supervisor needs a real descriptor for each mapped file.
     HostDescriptors,
@@ -92,6 +97,7 @@ impl Feature {
             | Self::SocketOption { .. }
             | Self::Ancillary { .. }
             | Self::RefusedCall(_)
+            | Self::Ring { .. }
             | Self::AllocationMode => true,
             Self::UrgentData | Self::CpuLimit | Self::HostDescriptors => false,
         }
@@ -138,6 +144,7 @@ impl fmt::Display for Gap {
             Feature::Ancillary { level, kind } => write!(f, "control message {kind} of level {level}"),
             Feature::UrgentData => f.write_str("MSG_OOB"),
             Feature::AllocationMode => f.write_str("fallocate (collapse or insert)"),
+            Feature::Ring { part, number } => write!(f, "io_uring {part} {number}"),
             Feature::CpuLimit => f.write_str("RLIMIT_CPU"),
             Feature::HostDescriptors => f.write_str("more mapped files than the host's `ulimit -Hn`"),
         }

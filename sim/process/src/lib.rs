@@ -65,6 +65,7 @@ mod polling;
 mod process;
 mod procfs;
 mod resources;
+mod ring;
 mod signal;
 mod socket;
 mod thread;

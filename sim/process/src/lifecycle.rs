@@ -156,5 +156,7 @@ impl Kernel {
         self.futexes.cancel(thread.id);
         self.lock_waits.end(thread.id);
         thread.end();
+        // Its requests to an io_uring end too.
+        self.changes.announce();
     }
 }

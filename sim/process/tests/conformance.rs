@@ -3,6 +3,7 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;
+use std::io::Write as _;
 use std::net::{Ipv6Addr, TcpListener};
 use std::process::Command;
 use std::rc::Rc;
@@ -12,6 +13,7 @@ use seedbed_process::Exit;
 use crate::lab::{Lab, PYTHON};
 
 const HELPERS: &str = include_str!("kernel/show.py");
+const RING: &str = include_str!("kernel/ring_calls.py");
 const MANUAL: &str = include_str!("../../../docs/system-calls.md");
 
 /// Declares a test for each script, with the least number of lines that it must print.
@@ -43,6 +45,17 @@ subjects! {
 }
 
 #[test]
+fn io_uring_matches_the_real_kernel() {
+    let probe = program("raw('io_uring_setup', 1, zeros(120))", &[]);
+    // Containers often refuse it.
+    if Command::new(PYTHON).args(["-c", &probe]).output().is_ok_and(|output| output.status.success()) {
+        compare(&subject(RING), 20);
+    } else {
+        let _ = writeln!(std::io::stderr(), "skipped: the real kernel refuses io_uring");
+    }
+}
+
+#[test]
 fn random_file_calls_match_the_real_kernel() {
     compare(&program(include_str!("kernel/random_calls.py"), &["1", "40"]), 40 * 150);
 }
@@ -51,7 +64,7 @@ fn random_file_calls_match_the_real_kernel() {
 fn scripts_make_every_emulated_call() {
     let mut missing = emulated_calls();
     assert!(missing.len() > 100, "the manual should list the emulated calls: {missing:?}");
-    for script in SUBJECTS {
+    for script in SUBJECTS.iter().chain([&RING]) {
         let Some(lab) = Lab::new(1) else { return };
         let made = Rc::new(RefCell::new(BTreeSet::<String>::new()));
         let sink = Rc::clone(&made);

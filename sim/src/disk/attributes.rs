@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::Path;
-use std::rc::Rc;
+use std::sync::Arc;
 
 /// The folder of a command's disk that holds its changes outside `/data`. The rest of the disk is `/data`.
 pub const ROOT_LAYER: &str = ".root";
@@ -17,7 +17,7 @@ pub enum FileKind {
     /// A folder.
     Folder,
     /// A symbolic link, with its target.
-    Link(Rc<Path>),
+    Link(Arc<Path>),
     /// A named pipe.
     Fifo,
     /// The name of a Unix socket.
@@ -43,9 +43,9 @@ pub struct Attributes {
     /// `ctime`.
     pub changed: i64,
     /// The folder of a read-only base whose entries show through this one.
-    pub underlay: Option<Rc<Path>>,
+    pub underlay: Option<Arc<Path>>,
     /// The entries of that folder that were removed.
-    pub hidden: Rc<BTreeSet<OsString>>,
+    pub hidden: Arc<BTreeSet<OsString>>,
 }
 
 impl Attributes {
@@ -60,7 +60,7 @@ impl Attributes {
             modified: now,
             changed: now,
             underlay: None,
-            hidden: Rc::default(),
+            hidden: Arc::default(),
         }
     }
 }

@@ -108,7 +108,7 @@ impl Call<'_> {
     ) -> Reply {
         let description = self.description(descriptor)?;
         let len = Span::total_len(vectors);
-        let patience = Patience::of(!description.has(libc::O_NONBLOCK) && !added.has(libc::O_NONBLOCK));
+        let patience = Patience::of(self.blocks_on(&description) && !added.has(libc::O_NONBLOCK));
         let bytes = match &description.object {
             _ if offset.is_some() && description.file().is_none() => return Err(Errno::ESPIPE.into()),
             _ if !description.may_read() => return Err(Errno::EBADF.into()),
@@ -161,7 +161,7 @@ impl Call<'_> {
     ) -> Reply {
         let description = self.description(descriptor)?;
         let flags = Flags(description.flags.get() | added.0);
-        let patience = Patience::of(!flags.has(libc::O_NONBLOCK));
+        let patience = Patience::of(self.blocks_on(&description) && !added.has(libc::O_NONBLOCK));
         match &description.object {
             _ if offset.is_some() && description.file().is_none() => Err(Errno::ESPIPE.into()),
             _ if !description.may_write() => Err(Errno::EBADF.into()),

@@ -11,9 +11,11 @@ use syscalls::Sysno;
 use super::arguments::{Fd, Flags};
 use super::{Call, Exception, Reply};
 use crate::abi::{PAGE_BYTES, Ptr, Span};
+use crate::descriptor::Object;
 use crate::files::Content;
 use crate::mappings::MappedFile;
 use crate::procfs::Device;
+use crate::ring::Ring;
 
 /// The descriptor -1.
 pub(super) const NO_FILE: u64 = u64::MAX;
@@ -40,6 +42,12 @@ impl Call<'_> {
         offset: u64,
     ) -> Reply {
         let description = self.description(descriptor)?;
+        if let Object::Ring(ring) = &description.object {
+            let offset = Ring::mapped_offset(offset)?;
+            let arguments =
+                [range.address, range.len, protection.register(), flags.register(), NO_FILE, offset];
+            return Ok(self.tracee.map(&ring.memory, true, arguments)?);
+        }
         let file = description.file().ok_or(Errno::ENODEV)?;
         // The descriptor decides whether `mprotect` may allow stores later.
         let is_shared = flags.has(libc::MAP_SHARED) && description.may_write();

@@ -20,6 +20,7 @@ mod messages;
 mod paths;
 mod poll;
 mod processes;
+mod ring;
 mod row;
 mod scheduling;
 mod signals;
@@ -97,18 +98,24 @@ enum Patience {
 }
 
 impl Patience {
-    /// That of a call on a description, unless the call has flags of its own.
-    fn on(description: &Description) -> Self {
-        Self::of(!description.has(libc::O_NONBLOCK))
-    }
-
     fn of(blocks: bool) -> Self {
         if blocks { Self::Endless } else { Self::None }
     }
 }
 
+/// The descriptor that stands for the object of a request of an io_uring.
+const RING_TARGET: Fd = Fd(i32::MIN);
+
+/// Who makes a call.
+enum Origin {
+    Thread,
+    /// A request of an io_uring, which holds its object. It waits beside its thread, even for an object with `O_NONBLOCK`.
+    Ring(Option<Rc<Description>>),
+}
+
 /// A call in progress.
 struct Call<'a> {
+    origin: Origin,
     kernel: &'a Rc<Kernel>,
     thread: &'a Rc<Thread>,
     tracee: &'a Tracee,
@@ -122,14 +129,8 @@ struct Call<'a> {
 
 /// Answers a thread's call, and records it.
 pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64, arguments: [u64; 6]) {
-    let call = Call {
-        kernel,
-        thread,
-        tracee: &thread.tracee,
-        mask: Cell::new(None),
-        texts: RefCell::default(),
-        empty_polls: thread.empty_polls.take(),
-    };
+    let mut call = Call::new(kernel, thread, Origin::Thread);
+    call.empty_polls = thread.empty_polls.take();
     let known = Sysno::new(number as usize);
     let row = known.and_then(table::row);
     if let Some(known) = known
@@ -213,7 +214,28 @@ fn gives_up(call: Option<Sysno>, [first, ..]: &[u64; 6]) -> bool {
     }
 }
 
-impl Call<'_> {
+impl<'a> Call<'a> {
+    fn new(kernel: &'a Rc<Kernel>, thread: &'a Rc<Thread>, origin: Origin) -> Self {
+        Self {
+            origin,
+            kernel,
+            thread,
+            tracee: &thread.tracee,
+            mask: Cell::new(None),
+            texts: RefCell::default(),
+            empty_polls: 0,
+        }
+    }
+
+    fn is_of_thread(&self) -> bool {
+        matches!(self.origin, Origin::Thread)
+    }
+
+    /// Whether the call may wait for a description, unless it has flags of its own.
+    fn blocks_on(&self, description: &Description) -> bool {
+        !(self.is_of_thread() && description.has(libc::O_NONBLOCK))
+    }
+
     /// Answers a [watched](Status::Watched) call.
     async fn answer_unseen(&self, number: Sysno, arguments: &[u64; 6]) {
         let result = match table::dispatch(self, number, arguments).await {
@@ -258,6 +280,11 @@ impl Call<'_> {
 
     /// Also finds a descriptor of `O_PATH`, which only names its file.
     fn any_description(&self, descriptor: Fd) -> Result<Rc<Description>, Exception> {
+        if let Origin::Ring(Some(target)) = &self.origin
+            && descriptor == RING_TARGET
+        {
+            return Ok(Rc::clone(target));
+        }
         Ok(Rc::clone(&self.thread.process.state.borrow_mut().descriptors.get(descriptor.0)?.description))
     }
 
@@ -325,7 +352,8 @@ impl Call<'_> {
     ) -> Result<Option<T>, Exception> {
         let mut countdown = Countdown::default();
         let mut has_slept = false;
-        let is_stopped = || self.thread.process.is_stopped.get();
+        let is_of_thread = self.is_of_thread();
+        let is_stopped = || is_of_thread && self.thread.process.is_stopped.get();
         let value = poll_fn(|context| {
             // A stopped process must take no data and no connection from others.
             if !is_stopped()
@@ -333,7 +361,9 @@ impl Call<'_> {
             {
                 return Poll::Ready(Ok(Some(value)));
             }
-            if self.thread.due_signal(self.kernel, self.mask.get().map(|(mask, _)| mask)).is_some() {
+            if is_of_thread
+                && self.thread.due_signal(self.kernel, self.mask.get().map(|(mask, _)| mask)).is_some()
+            {
                 return Poll::Ready(Err(Exception::Restart));
             }
             if !is_stopped()
@@ -341,12 +371,16 @@ impl Call<'_> {
             {
                 return Poll::Ready(Ok(None));
             }
-            has_slept = true;
-            self.thread.is_waiting.set(true);
+            if is_of_thread {
+                has_slept = true;
+                self.thread.is_waiting.set(true);
+            }
             Poll::Pending
         })
         .await;
-        self.thread.is_waiting.set(false);
+        if has_slept {
+            self.thread.is_waiting.set(false);
+        }
         let value = value?;
         if has_slept && value.is_some() {
             self.kernel.delay(WAKE_NANOS).await;

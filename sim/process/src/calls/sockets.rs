@@ -85,7 +85,7 @@ impl Call<'_> {
         timeout: i32,
     ) -> Result<(Rc<dyn Socket>, Patience), Exception> {
         let socket = self.socket_of(descriptor)?;
-        if self.description(descriptor)?.has(libc::O_NONBLOCK) || flags.has(libc::MSG_DONTWAIT) {
+        if !self.blocks_on(&*self.description(descriptor)?) || flags.has(libc::MSG_DONTWAIT) {
             return Ok((socket, Patience::None));
         }
         let nanos = socket.common().options.timeout_nanos(timeout);

@@ -87,7 +87,11 @@ table! { |call|
     // Linux cannot cancel a request on a file either.
     io_cancel(_id: u64, _block: Ptr<aio::ControlBlock>) => emulated(Err(Errno::EINVAL.into()));
     io_pgetevents(_id: u64) => refused(ENOSYS, OPTIONAL);
-    io_uring_setup(_entries: u32, _settings: Ptr<()>) => refused(ENOSYS, OPTIONAL);
+    io_uring_setup(slots: u32, parameters: Ptr<ring::Parameters>) => emulated(call.set_up_ring(slots, parameters));
+    io_uring_enter(fd: Fd, count: u32, awaited: u32, flags: Flags, argument: Variadic)
+        => emulated(call.enter_ring(fd, count, awaited, flags, argument).await);
+    io_uring_register(fd: Fd, command: u32, argument: Variadic, count: u32)
+        => emulated(call.register_with_ring(fd, command, argument, count));
 }
 
 "Descriptors" {

@@ -118,7 +118,7 @@ impl Call<'_> {
         if to.description.has(libc::O_APPEND) || (len as i64) < 0 {
             return Err(Errno::EINVAL.into());
         }
-        self.move_file(&from, &to, len, Patience::on(&to.description)).await
+        self.move_file(&from, &to, len, Patience::of(self.blocks_on(&to.description))).await
     }
 
     pub(super) async fn copy_range(

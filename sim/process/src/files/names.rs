@@ -2,6 +2,7 @@
 
 use std::ffi::OsStr;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use nix::errno::Errno;
 use nix::libc;
@@ -135,7 +136,7 @@ impl Caller<'_> {
         }
         let folder = at.folder.copy_up(self.base())?;
         let mut attributes = at.folder.inode.attributes();
-        Rc::make_mut(&mut attributes.hidden).insert(at.name.clone());
+        Arc::make_mut(&mut attributes.hidden).insert(at.name.clone());
         folder.set_attributes(attributes);
         Ok(())
     }
