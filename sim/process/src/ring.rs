@@ -76,8 +76,8 @@ struct Completion {
 /// A request that has no completion yet.
 pub(crate) struct Pending {
     pub(crate) submission: Submission,
-    /// Whether it is at work on a file, which nothing interrupts.
-    pub(crate) is_on_disk: Cell<bool>,
+    /// Whether it has begun to change or sync a file, which nothing interrupts.
+    pub(crate) changes_file: Cell<bool>,
     pub(crate) is_cancelled: Cell<bool>,
 }
 
@@ -186,7 +186,7 @@ impl Ring {
     /// Returns the request's number in [`Ring::pending`].
     pub(crate) fn begin(&self, submission: Submission) -> u64 {
         let number = self.submitted.replace(self.submitted.get() + 1);
-        let pending = Pending { submission, is_on_disk: Cell::new(false), is_cancelled: Cell::new(false) };
+        let pending = Pending { submission, changes_file: Cell::new(false), is_cancelled: Cell::new(false) };
         self.pending.borrow_mut().insert(number, Rc::new(pending));
         number
     }

@@ -12,7 +12,7 @@ use super::fault::{self, FaultSpec, SwarmSpec};
 use super::fault_details::SwarmOperator;
 use super::hardware::{check_guest_size, check_machine, check_page_cache};
 use super::latency::Latency;
-use super::scalar::{ByteSize, Multiplier, RandomizableField, ScalarValue};
+use super::scalar::{ByteSize, RandomizableField, ScalarValue};
 use super::sections::{Cluster, Engine, File, Workload};
 use super::{calls, maelstrom, sql};
 use crate::Recorded;

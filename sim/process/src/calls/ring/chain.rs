@@ -42,7 +42,8 @@ impl Call<'_> {
     pub(super) async fn submit(&self, ring: &Rc<Ring>, count: u32) -> u32 {
         let mut chain = Vec::new();
         let mut taken = 0;
-        while taken < count.min(taken + ring.unsubmitted())
+        while taken < count
+            && ring.unsubmitted() > 0
             && let Some(submission) = ring.take()
         {
             taken += 1;
@@ -142,14 +143,14 @@ impl Chain {
         let pending = &request.pending;
         let cancellation = self.kernel.changes.until(|| {
             let is_cancelled = pending.is_cancelled.get() || self.thread.has_ended();
-            (is_cancelled && !pending.is_on_disk.get()).then_some(())
+            (is_cancelled && !pending.changes_file.get()).then_some(())
         });
         let expiry = async {
             let has_expired = match limit {
                 Some(limit) => self.perform(limit).await == Err(Errno::ETIME),
                 None => false,
             };
-            if !has_expired || pending.is_on_disk.get() {
+            if !has_expired || pending.changes_file.get() {
                 std::future::pending::<()>().await;
             }
         };
@@ -183,7 +184,8 @@ impl Chain {
         }
         self.kernel.sleep_until(self.kernel.now() + ISSUE_NANOS).await;
         let is_file = target.as_ref().is_some_and(|target| target.file().is_some());
-        request.pending.is_on_disk.set(is_file);
+        // A read must stay cancellable, because its buffer goes with the process.
+        request.pending.changes_file.set(is_file && !matches!(request.operation, Operation::Read(_)));
         // Linux ignores the offset of a stream.
         let place = |transfer: &Transfer| transfer.offset.filter(|_| is_file);
         let reply = match &request.operation {
@@ -238,7 +240,7 @@ impl Chain {
         };
         let meant =
             pending.range(..own.number).map(|(_, other)| other).find(is_meant).ok_or(Errno::ENOENT)?;
-        if meant.is_on_disk.get() {
+        if meant.changes_file.get() {
             return Err(Errno::EALREADY.into());
         }
         meant.is_cancelled.set(true);
