@@ -187,7 +187,10 @@ fn replay_needs_permission_names_changed_files_and_keeps_folders() {
     assert!(!same.out.contains("differs"), "{}", same.out);
     has(
         &dir.read("t"),
-        &["openat(AT_FDCWD, \"next\", O_WRONLY|O_CLOEXEC|O_CREAT|O_TRUNC) = 3", "n1 prints store is ready"],
+        &[
+            "openat(AT_FDCWD, \"next\", O_WRONLY|O_CLOEXEC|O_CREAT|O_TRUNC, 0666) = 3",
+            "n1 prints store is ready",
+        ],
     );
     dir.line(&format!("replay {replay} --allow-commands --until 3500ms --keep kept --cores")).exits(0);
     let core =
