@@ -59,7 +59,7 @@ section! {
         "disk" disk: Disk = "{}",
         /// Clock skew and drift.
         "clock" clock: Clock = "{}",
-        /// CPU cost of messages. Zero by default.
+        /// CPU cost of messages, which is zero by default, and the size of a command's machine.
         "cpu" cpu: Cpu = "{}",
         /// One machine for all nodes and clients. Without it, each has a machine of its own.
         "machine" machine: Option<WithSpan<Machine>>,
