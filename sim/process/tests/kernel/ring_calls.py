@@ -68,13 +68,13 @@ def queues() -> None:
     show_raw("io_uring_enter of a file", new("f"))
     ring = Ring()
     show("sizes", lambda: (ring.slots, os.readlink(f"/proc/self/fd/{ring.descriptor}"), events(ring.descriptor)))
-    counter = os.eventfd(0)
+    counter = raw("eventfd2")
     for _ in range(2):
         show_raw("io_uring_register a counter", ring.descriptor, 4, pack("i", counter), 1)
     for _ in range(20):
         ring.add(NOP)
         ring.enter()
-    show("overflow", lambda: (ring.word(ring.submissions[4]), events(ring.descriptor), os.eventfd_read(counter) > 0))
+    show("overflow", lambda: (ring.word(ring.submissions[4]), events(ring.descriptor), any(os.read(counter, 8))))
     show("nothing is lost", lambda: (ring.results(20), ring.word(ring.submissions[4])))
     soon = pack("16xP", ctypes.addressof(SOON))
     show_raw("io_uring_enter times out", ring.descriptor, 0, 1, GETEVENTS | EXT_ARG, soon, 24)
