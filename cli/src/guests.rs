@@ -122,9 +122,10 @@ pub(crate) fn require_of(scenario: &testbed::scenario::Scenario) -> Result<(), P
     if scenario.commands().is_some() { require(&scenario.spec(Seed(0), None)?) } else { Ok(()) }
 }
 
-/// The lines about the system calls that failed with `ENOSYS`, and about all else that guests have missed.
+/// The lines about the system calls that failed with `ENOSYS`, about all else that guests have missed, and about their
+/// busy loops.
 pub(crate) fn unsupported_note(guests: Option<&GuestReport>) -> String {
-    let Some(GuestReport { unsupported_calls, gaps, .. }) = guests else { return String::new() };
+    let Some(GuestReport { unsupported_calls, gaps, busy_loops, .. }) = guests else { return String::new() };
     let listed = |names: &BTreeSet<String>| one_line(&Vec::from_iter(names.iter().cloned()).join(", "));
     let mut text = String::new();
     if !unsupported_calls.is_empty() {
@@ -132,6 +133,10 @@ pub(crate) fn unsupported_note(guests: Option<&GuestReport>) -> String {
     }
     if !gaps.is_empty() {
         text += &(wrapped("not offered ", &listed(gaps)) + "\n");
+    }
+    for busy in busy_loops {
+        let what = format!("other threads ran while one waited in {} ({})", busy.function, busy.place);
+        text += &(wrapped("busy loop   ", &one_line(&what)) + "\n");
     }
     text
 }

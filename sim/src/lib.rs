@@ -162,6 +162,7 @@
 //! ```
 
 mod clock;
+pub mod code;
 pub mod config;
 mod crash_states;
 mod datagram;

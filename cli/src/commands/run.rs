@@ -82,6 +82,7 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
         if let Some(guests) = &run.guests {
             document["unsupported_calls"] = json!(guests.unsupported_calls);
             document["gaps"] = json!(guests.gaps);
+            document["busy_loops"] = json!(guests.busy_loops);
             document["properties"] = properties::document(&guests.properties);
         }
         term.json(&document);

@@ -11,6 +11,7 @@
 mod annotations;
 pub(crate) mod args;
 pub(super) mod config;
+mod coverage;
 mod errors;
 mod finding;
 mod json;
@@ -69,6 +70,9 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
         let unknown = |_| Problem::refused("the path of this program is unknown", "leave out --isolate");
         work.isolation = vec![std::env::current_exe().map_err(unknown)?.into()];
     }
+    if args.coverage {
+        coverage::enable(&mut work)?;
+    }
     let mut store = SweepStore::new(ReplayFolder::open(args.out(), VERSION)?);
     prepare(&args.output)?;
     let watch = Stopwatch::start();
@@ -111,6 +115,7 @@ pub(super) fn show(report: &SweepReport<'_>, output: &OutputArgs, term: &Termina
     let out = Terminal::people(output.json.is_some());
     json::end(report, output.json, term);
     term.write(out, &annotations::of(&report.sweep));
+    term.write(out, &term.folder(out).text(&coverage::text(report.sweep.work, output.verbose), 4));
     term.write(out, &summary::text(report, output.verbose, out, term));
     output.junit.as_deref().map_or(Ok(()), |path| junit::write(report, path))?;
     output.page.write(term, || page::chapters(report))?;
@@ -135,6 +140,7 @@ fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> 
     words.extend(option("for", time.map(format_duration)));
     words.extend(option("jobs", args.jobs));
     words.extend(flag("isolate", args.isolate));
+    words.extend(flag("coverage", args.coverage));
     words.extend(option(
         "max-failures",
         (most != MAX_FAILURES || args.max_failures.is_some()).then_some(most),

@@ -15,6 +15,7 @@ use rand_chacha::ChaCha8Rng;
 
 use crate::busy::BusyMeter;
 use crate::changes::Changes;
+use crate::code::CodeWatch;
 use crate::files::{FileTree, LockWaits, MappedFiles};
 use crate::futex::FutexQueue;
 use crate::ipc::Ipc;
@@ -37,6 +38,7 @@ pub(crate) struct Kernel {
     pub(crate) files: FileTree,
     pub(crate) lock_waits: LockWaits,
     pub(crate) mappings: Mappings,
+    pub(crate) code: RefCell<CodeWatch>,
     pub(crate) futexes: FutexQueue,
     pub(crate) busy: RefCell<BusyMeter>,
     pub(crate) brake: PollingBrake,
@@ -79,6 +81,7 @@ impl Kernel {
             files: FileTree::new(&node, &observer, mapped),
             lock_waits: LockWaits::default(),
             mappings: Mappings::default(),
+            code: RefCell::default(),
             futexes: FutexQueue::default(),
             busy: RefCell::default(),
             brake: PollingBrake::default(),

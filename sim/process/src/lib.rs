@@ -29,6 +29,8 @@
 //! 4. The handler answers in simulated time. Other threads run while it waits.
 //! 5. The result goes into the digest, the trace and the thread's registers.
 //!
+//! Between two calls a thread stops only at a breakpoint: `code/` plants those, and `binary/` finds their places.
+//!
 //! A crash drops the machine's tasks, which kills its guests.
 //!
 //! Reading order: `linux.rs`, `thread.rs`, `calls/table.rs`, then `trace/` for the mechanism and `files/` for paths.
@@ -38,11 +40,13 @@
 
 mod abi;
 mod aio;
+mod binary;
 mod busy;
 mod calls;
 mod changes;
 mod child;
 mod clock;
+mod code;
 mod command;
 mod credentials;
 mod descriptor;
@@ -72,6 +76,7 @@ mod thread;
 mod timer;
 mod trace;
 
+pub use binary::CodeSite;
 pub use busy::guest_cpu_time;
 pub use changes::Changes;
 pub use child::{Child, Input, Output};

@@ -3,9 +3,12 @@
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::rc::Rc;
+use std::time::Duration;
 
+use sim::code::{BusyLoop, CodePlace};
 use sim::fault::FileCall;
 
+use crate::binary::CodeSite;
 use crate::gap::Gap;
 
 /// Something that a guest has done.
@@ -63,6 +66,35 @@ pub enum Observation<'a> {
         process: i32,
         /// The content.
         bytes: &'a [u8],
+    },
+    /// A thread has reached this lock operation, for the first time under a rule for stalls.
+    LiveLock(&'a CodePlace),
+    /// A thread begins to stall.
+    StallBegins {
+        /// The thread's id on its machine.
+        thread: i32,
+        /// The instruction before which it stalls.
+        site: &'a CodeSite,
+        /// The time for which the place has waited for a thread.
+        armed_for: Duration,
+        /// Whether the stall lasts until its rule ends.
+        is_held: bool,
+    },
+    /// That thread goes on.
+    StallEnds {
+        /// The thread's id on its machine.
+        thread: i32,
+    },
+    /// Another thread has made this call while one is held. Sleeps and waits for events are left out.
+    CallDuringHold(&'a str),
+    /// The machine is about to halt, because a thread does not leave a loop.
+    EndlessLoop {
+        /// The thread's id on its machine.
+        thread: i32,
+        /// An instruction of the loop.
+        site: &'a CodeSite,
+        /// A further run may get past the loop with [this](crate::Linux::yield_in).
+        remedy: Option<&'a BusyLoop>,
     },
 }
 

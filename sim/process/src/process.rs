@@ -9,6 +9,7 @@ use nix::libc;
 use nix::sys::signal::Signal;
 
 use crate::aio::AioContext;
+use crate::code::AddressSpace;
 use crate::credentials::Credentials;
 use crate::descriptor::DescriptorTable;
 use crate::files::Entry;
@@ -142,6 +143,8 @@ pub(crate) struct Process {
     /// The name of its first thread. It outlasts that thread.
     pub(crate) name: Rc<RefCell<Vec<u8>>>,
     pub(crate) traps: RefCell<StoreTraps>,
+    /// The child of a `vfork` shares it, until that runs `exec`.
+    pub(crate) space: RefCell<Rc<RefCell<AddressSpace>>>,
     pub(crate) signals: PendingSignals,
     pub(crate) timers: RefCell<BTreeMap<TimerKey, ProcessTimer>>,
     /// By their addresses.
@@ -173,6 +176,7 @@ impl Process {
             state: RefCell::new(state),
             name: Rc::default(),
             traps: RefCell::default(),
+            space: RefCell::default(),
             signals: PendingSignals::default(),
             timers: RefCell::default(),
             aio_contexts: RefCell::default(),
@@ -191,7 +195,12 @@ impl Process {
     /// A child that one of its threads makes.
     pub(crate) fn fork(&self, id: i32, started: u64, creator: i32) -> Self {
         let fresh = Self::new(id, started, self.state.borrow().clone());
+        fresh.space().replace(self.space().borrow().clone());
         Self { parent: Cell::new(self.id), creator, traps: self.traps.clone(), ..fresh }
+    }
+
+    pub(crate) fn space(&self) -> Rc<RefCell<AddressSpace>> {
+        Rc::clone(&self.space.borrow())
     }
 
     pub(crate) fn group(&self) -> i32 {

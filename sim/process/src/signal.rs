@@ -142,6 +142,15 @@ impl SignalAction {
         self.handler == libc::SIG_IGN
     }
 
+    pub(crate) fn is_default(self) -> bool {
+        self.handler == libc::SIG_DFL
+    }
+
+    /// The signals that are blocked while it handles this one.
+    pub(crate) fn blocked_signals(self, number: i32) -> SignalSet {
+        if self.has(libc::SA_NODEFER) { self.mask } else { self.mask | bit(number) }
+    }
+
     pub(crate) fn has(self, flag: i32) -> bool {
         self.flags & u64::from(flag as u32) != 0
     }

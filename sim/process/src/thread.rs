@@ -11,6 +11,7 @@ use std::time::Duration;
 use nix::libc;
 
 use crate::calls;
+use crate::code::{Interruption, Slice, Visit};
 use crate::gap::Gap;
 use crate::kernel::Kernel;
 use crate::limits::{Excess, SPIN_MAX};
@@ -25,6 +26,8 @@ pub(crate) const CALL_NANOS: Range<u64> = 500..1_500;
 pub(crate) const WAKE_NANOS: Range<u64> = 2_000..42_000;
 /// The first pause of a thread that waits in a loop. Each further one is half as long as the wait so far.
 const SPIN_PAUSE_MIN: Duration = Duration::from_micros(20);
+/// The longest such pause. It bounds the time by which the thread notices the end of its wait too late.
+const SPIN_PAUSE_MAX: Duration = Duration::from_millis(10);
 
 /// The length of a thread's name, without its final zero (`TASK_COMM_LEN`).
 pub(crate) const NAME_BYTES_MAX: usize = 15;
@@ -119,9 +122,10 @@ impl Thread {
         let mut fault = 0;
         // How long the thread has waited in a loop without system calls.
         let mut parked = Duration::ZERO;
+        let mut spins = false;
         while !self.has_ended.get() {
             if fault == 0
-                && !self.tracee.has_sent_signal()
+                && self.tracee.sent_signal().is_none()
                 && let Err(exit) = self.deliver_signal(kernel, None)
             {
                 return Some(exit);
@@ -132,52 +136,85 @@ impl Thread {
                 continue;
             }
             let waited = std::mem::take(&mut parked);
-            match kernel
-                .with_clocks(self, || self.compute(kernel, std::mem::take(&mut fault), !waited.is_zero()))
-            {
-                Ok(Stop::Call { .. }) if kernel.busy.borrow().is_exceeded() => {
+            let computed =
+                kernel.with_clocks(self, || self.compute(kernel, std::mem::take(&mut fault), spins));
+            spins = matches!(computed, Ok(Interruption::Stop(Stop::Spin(_))));
+            let stop = match computed {
+                Ok(Interruption::Stop(stop)) => stop,
+                Ok(Interruption::Loop(address)) => Stop::Spin(address),
+                Ok(Interruption::Stall(stall)) => {
+                    stall.sleep(kernel, self).await;
+                    continue;
+                }
+                Err(_) => {
+                    kernel.halt(Excess::ProcessLost);
+                    continue;
+                }
+            };
+            // Only another thread can end a wait in a loop.
+            let has_peers = kernel.threads.borrow().len() > 1;
+            match stop {
+                Stop::Call { .. } if kernel.busy.borrow().is_exceeded() => {
                     kernel.halt(Excess::Busy { thread: self.id })
                 }
-                Ok(Stop::Call { number, arguments }) => {
+                Stop::Call { number, arguments } => {
                     calls::answer(kernel, self, number, arguments).await;
                     kernel.count_work(0);
                 }
-                Ok(Stop::Fault(libc::SIGSEGV)) if kernel.mappings.admit_store(self) == Ok(true) => {}
+                Stop::Fault(libc::SIGSEGV) if kernel.mappings.admit_store(self) == Ok(true) => {}
                 // A fault is fatal unless a handler can run at once.
-                Ok(Stop::Fault(signal)) if self.can_handle(signal) => fault = signal,
-                Ok(Stop::Fault(signal)) => return Some(Exit::Signal(signal)),
-                // Only another thread can end the wait.
-                Ok(Stop::Spin(_)) if waited < SPIN_MAX && kernel.threads.borrow().len() > 1 => {
-                    let pause = (waited / 2).max(SPIN_PAUSE_MIN);
+                Stop::Fault(signal) if self.can_handle(signal) => fault = signal,
+                Stop::Fault(signal) => return Some(Exit::Signal(signal)),
+                Stop::Spin(_) if waited < SPIN_MAX && has_peers => {
+                    let pause = (waited / 2).clamp(SPIN_PAUSE_MIN, SPIN_PAUSE_MAX);
                     parked = waited + pause;
                     program::time::sleep(pause).await;
                 }
-                Ok(Stop::Watchdog(address) | Stop::Spin(address)) => {
-                    kernel.halt(kernel.excess().unwrap_or(Excess::Spin { thread: self.id, address }))
+                Stop::Spin(address) => {
+                    kernel.report_loop(self, &[address], false);
+                    kernel.halt(Excess::Spin { thread: self.id, address });
                 }
-                Err(_) => kernel.halt(Excess::ProcessLost),
+                Stop::Watchdog(address) => {
+                    let excess = kernel.excess().unwrap_or_else(|| {
+                        let repeated = self.tracee.repeated_instructions().unwrap_or_default();
+                        kernel.report_loop(self, &repeated, has_peers);
+                        Excess::Spin { thread: self.id, address }
+                    });
+                    kernel.halt(excess);
+                }
             }
         }
         None
     }
 
     /// Runs the guest's code. The watchdog's stop is returned only if the thread has passed a limit.
-    fn compute(&self, kernel: &Kernel, fault: i32, spins: bool) -> nix::Result<Stop> {
-        if let Some(stop) = spins.then(|| self.tracee.retry()).transpose()?.flatten() {
-            return Ok(stop);
-        }
-        let (mut stop, mut computed) = (self.tracee.run(fault)?, Duration::ZERO);
-        while matches!(stop, Stop::Watchdog(_)) && computed < SPIN_MAX && kernel.excess().is_none() {
-            // The first stop may come at once. After that, examinations get rarer, so that they slow no computation much.
-            let is_examined = (computed.as_millis() / WATCHDOG_PERIOD.as_millis()).is_power_of_two();
-            let found = is_examined.then(|| self.tracee.park()).transpose()?.flatten();
-            (stop, computed) = (found.map_or_else(|| self.tracee.run(0), Ok)?, computed + WATCHDOG_PERIOD);
-        }
+    fn compute(&self, kernel: &Kernel, mut fault: i32, spins: bool) -> nix::Result<Interruption> {
+        let mut slice = Slice::begin(kernel, self, fault)?;
+        let mut computed = Duration::ZERO;
+        // The stop to which single steps have led.
+        let mut reached = if spins { self.tracee.retry()? } else { None };
+        let interruption = loop {
+            match reached.take().map_or_else(|| self.tracee.run(std::mem::take(&mut fault)), Ok)? {
+                Stop::Watchdog(_) if computed < SPIN_MAX && kernel.excess().is_none() => {
+                    // The first stop may come at once. After that, examinations get rarer, so that they slow no
+                    // computation much.
+                    if (computed.as_millis() / WATCHDOG_PERIOD.as_millis()).is_power_of_two() {
+                        reached = self.tracee.park()?;
+                    }
+                    computed += WATCHDOG_PERIOD;
+                }
+                Stop::Fault(libc::SIGTRAP) => match slice.on_trap()? {
+                    Visit::Passes(next) => reached = next,
+                    Visit::Ends(interruption) => break interruption,
+                },
+                stop => break Interruption::Stop(stop),
+            }
+        };
         // A spin lock uses CPU time until it is recognised, but that is no work of the guest.
-        if !computed.is_zero() && !matches!(stop, Stop::Spin(_)) {
+        if !computed.is_zero() && !matches!(interruption, Interruption::Stop(Stop::Spin(_))) {
             kernel.busy.borrow_mut().add(computed, kernel.now());
         }
-        Ok(stop)
+        Ok(interruption)
     }
 
     pub(crate) fn charge(&self, nanos: u64) {

@@ -136,6 +136,7 @@ impl From<&Plan> for RunSpec {
             schedule: plan.faults.into_iter().map(entry).collect(),
             client_targets: BTreeMap::new(),
             fault_details: BTreeMap::new(),
+            busy_loops: Vec::new(),
             takes_assertions: false,
             extends_path: false,
             load_start: Time::ZERO,

@@ -159,7 +159,9 @@ impl FaultBurstPlanner<'_> {
     }
 
     fn allows(&self, kind: Kind) -> bool {
-        kind != Kind::Chance && self.swarm.kinds.contains(&kind) && self.swarm.on.max().0 > 0.0
+        // The cores are fixed before the branch.
+        let has_cores = !kind.stalls_threads() || self.spec.settings.guest_cores.is_some();
+        kind != Kind::Chance && has_cores && self.swarm.kinds.contains(&kind) && self.swarm.on.max().0 > 0.0
     }
 
     /// The minimum duration of a fault. A brief outage still forces a restart, but a brief slowdown or partition has no

@@ -11,14 +11,17 @@
 //! Most branches start at near misses ([`run::coverage`]). A branch reseeds the world and adds faults. It is an entry of
 //! the spec's schedule, so the run replays and shrinks like any other.
 //!
+//! Some trials of commands are no branches. They hold threads at one place after another (`places.rs`).
+//!
 //! A hunt goes in rounds. A trial depends only on the hunt's seed, its own number and the trials of earlier rounds.
 //! Cost is counted in events, never in time. So any number of threads or machines comes to the same result.
 
 mod budget;
 mod burst;
 mod corpus;
+mod places;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -31,11 +34,13 @@ use run::limit::{Ask, Unfinished};
 use run::{RunContext, RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
+use sim::code::CodePlace;
 use sim::rng::{Keys, Purpose};
 
 use self::budget::{TrialBudget, TrialLength};
 use self::burst::{FaultBurstPlanner, spread};
 use self::corpus::{ParentRun, StateCorpus};
+use self::places::LivePlaces;
 use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_spec_within;
@@ -67,6 +72,7 @@ pub struct Hunt<'a> {
     bug: Option<Bug>,
     keys: Keys,
     corpus: StateCorpus,
+    places: LivePlaces,
     trials: u64,
     events: u64,
     budget: TrialBudget,
@@ -101,6 +107,9 @@ pub struct Trial {
     properties: Properties,
     /// The rare states that it reached.
     rare: Vec<u64>,
+    /// The lock operations that its threads reached.
+    #[serde(default)]
+    live_locks: BTreeSet<CodePlace>,
     /// The states that it reached first or more cheaply, and how.
     gains: Option<(ParentRun, Vec<Visit>)>,
 }
@@ -116,6 +125,7 @@ impl<'a> Hunt<'a> {
             bug,
             keys,
             corpus,
+            places: LivePlaces::default(),
             trials: 0,
             events: 0,
             budget,
@@ -159,9 +169,10 @@ impl<'a> Hunt<'a> {
             usual,
             properties: Properties::default(),
             rare,
+            live_locks: BTreeSet::new(),
             gains: None,
         };
-        if let Err(unfinished) = self.fill(&mut trial, &spec, tactics, exceeded) {
+        if let Err(unfinished) = self.fill(&mut trial, number, &spec, tactics, exceeded) {
             (trial.verdict, trial.events) =
                 (Verdict::Inconclusive { what: unfinished.to_string() }, spec.events);
         }
@@ -171,6 +182,7 @@ impl<'a> Hunt<'a> {
     fn fill(
         &self,
         trial: &mut Trial,
+        number: u64,
         spec: &RunSpec,
         tactics: Vec<u32>,
         exceeded: &mut Ask<'_>,
@@ -187,9 +199,12 @@ impl<'a> Hunt<'a> {
         let run = run_spec_within(spec, context, exceeded)?;
         let fired = run.fired_in_spec_time();
         let RunResult { mut report, measurements, guests, .. } = run;
-        trial.properties = guests.unwrap_or_default().properties;
+        let guests = guests.unwrap_or_default();
+        trial.properties = guests.properties;
+        trial.live_locks = guests.live_locks;
         let mut visits = coverage.take();
-        if report.verdict == Verdict::Ok {
+        // A branch could not repeat a trial of places, because its scenario lacks those. Nor is that a usual run.
+        if report.verdict == Verdict::Ok && !self.tries_places(number) {
             if trial.length == TrialLength::Whole {
                 trial.usual = usual::judge(self.scenario.usual(), &measurements);
             }
@@ -213,6 +228,8 @@ impl<'a> Hunt<'a> {
 
     /// Ends the round. `trials` are its results in order, or the first of them.
     pub fn learn(&mut self, trials: Vec<Trial>) {
+        self.places
+            .learn(trials.len() as u64, trials.iter().flat_map(|trial| trial.live_locks.iter().cloned()));
         for trial in trials {
             self.trials += 1;
             self.events += trial.events;
@@ -283,10 +300,19 @@ impl<'a> Hunt<'a> {
         self.lengths[(number.wrapping_sub(self.trials) % self.lengths.len() as u64) as usize]
     }
 
+    fn tries_places(&self, number: u64) -> bool {
+        let position = number.saturating_sub(self.trials);
+        self.scenario.swarm.as_ref().is_some_and(|swarm| places::is_due(swarm, position))
+    }
+
     fn draw(&self, number: u64) -> Result<(RunSpec, Option<u64>, Vec<u32>), ScenarioError> {
         let rng = &mut self.keys.stream(Purpose::new("hunt"), number);
         let fresh =
             ParentRun { seed: Seed(rng.random::<u32>().into()), strikes: Vec::new(), tactics: Vec::new() };
+        if self.tries_places(number) {
+            let spec = self.scenario.spec(fresh.seed, self.bug)?;
+            return Ok((self.places.trial(spec, number.saturating_sub(self.trials), rng), None, Vec::new()));
+        }
         let length = self.length_of(number);
         if length == TrialLength::Whole {
             return Ok((self.scenario.spec(fresh.seed, self.bug)?, None, Vec::new()));

@@ -76,8 +76,7 @@ pub(crate) fn graft(
     spec.schedule.extend(past.into_iter().map(|strike| strike.entry));
     spec.schedule.push(branch.into());
     spec.schedule.extend(future);
-    spec.sort_schedule();
-    (0..).zip(&mut spec.schedule).for_each(|(id, entry)| entry.set_id(id));
+    spec.renumber_schedule();
     spec
 }
 

@@ -36,6 +36,8 @@ use crate::scenario::{Scenario, ScenarioError, calls};
 use crate::spec::{RunSpec, SystemSpec};
 
 const PURPOSE: Purpose = Purpose::new("plan");
+/// A runtime such as Go's runs one thread of the program for each core. With one core, a stall would stop them all.
+pub(crate) const CORES_FOR_STALLS: NonZeroU16 = NonZeroU16::new(2).expect("two is not zero");
 
 /// The random streams of one spec.
 #[derive(Clone, Copy)]
@@ -200,6 +202,9 @@ impl Scenario {
             return Err(self.error_at(&fault.span, message));
         }
         spec.schedule = FaultPlanner::new(&spec, choices).plan(&self.faults, self.swarm.as_ref());
+        if spec.faults().any(|fault| fault.action.kind.stalls_threads()) {
+            spec.settings.guest_cores.get_or_insert(CORES_FOR_STALLS);
+        }
         // A hunt may add `bit-rot` to any seed of a swarm.
         spec.spares_recovery = self.swarm.is_some() || self.lists_fault(Kind::BitRot);
         // Listing files costs flushes, so a swarm does it only in the seeds that may lose one.

@@ -83,9 +83,14 @@ impl SavedRun {
     }
 
     /// Carries out a run once more to make a replay of it.
-    pub fn record(scenario: Source, spec: RunSpec) -> Self {
+    pub fn record(scenario: Source, mut spec: RunSpec) -> Self {
         let recorder = Recorder::default();
         let run = registry::run_spec(&spec, RunContext::tracing(Some(recorder.sink())));
+        // Only a real timer finds a busy loop, and a replay must not depend on one.
+        if let Some(guests) = run.guests.as_ref().filter(|guests| guests.busy_loops != spec.busy_loops) {
+            spec.busy_loops.clone_from(&guests.busy_loops);
+            return Self::record(scenario, spec);
+        }
         let fingerprints = run.guests.as_ref().map(Fingerprints::of);
         let subjects = run.ending.violation().map(|it| (*it.subjects).clone()).unwrap_or_default();
         Self { subjects, fingerprints, ..Self::new(scenario, spec, &run.report, recorder.trail()) }

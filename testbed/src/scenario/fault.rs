@@ -447,6 +447,7 @@ fn is_usual(kind: Kind, operators: &[SwarmOperator], bounds: ScenarioBounds) -> 
     match kind {
         Kind::Operator => !operators.is_empty(),
         Kind::Stop | Kind::RollingRestart => bounds.services,
+        Kind::ThreadStall => bounds.commands,
         // A local file system of Linux cuts a read short only at the file's end or at an error (`filemap_read`).
         Kind::ShortRead if bounds.commands => false,
         // The fault limit would withhold each of these, and they would crowd out others.

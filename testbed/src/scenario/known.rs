@@ -15,6 +15,7 @@ use super::diagnostic::{ProblemList, suggest};
 use super::names::{Faults, NameSet, ValidatedName};
 use super::numbered;
 use super::sections::File;
+use crate::plan::Kind;
 use crate::report::{DataLoss, Fired, LossCause, Subjects};
 
 section! {
@@ -100,9 +101,14 @@ impl KnownFinding {
         self.signatures.iter().any(|start| starts_with_parts(signature, start))
             && self.nodes.as_ref().is_none_or(|nodes| !accused.is_empty() && accused.is_subset(nodes))
             && self.output.as_ref().is_none_or(|text| output.iter().any(|line| line.contains(text)))
-            && self.fault.as_ref().is_none_or(|kind| actions.any(|action| action.kind.info().name == kind))
+            && self.fault.as_ref().is_none_or(|kind| actions.any(|action| counts_as(action.kind, kind)))
             && self.loss.as_ref().is_none_or(|pattern| losses.iter().any(|loss| pattern.matches(loss)))
     }
+}
+
+/// A weakness that any kill shows is also shown by one that follows a stall.
+fn counts_as(fired: Kind, name: &str) -> bool {
+    fired.info().name == name || fired == Kind::StallKill && Kind::Kill.info().name == name
 }
 
 /// Only whole parts count, so that `node-stopped/1` does not accept `node-stopped/134`.

@@ -467,8 +467,8 @@ section! {
 
     /// Randomly generated faults. Each seed turns each kind on or off, and draws every magnitude.
     Swarm {
-        /// Fault kinds to draw from. By default all but `rollback`, `lost-file` and `redeliver`. Only services get
-        /// graceful stops by default.
+        /// Fault kinds to draw from. By default all but `rollback`, `lost-file`, `redeliver` and `stall-kill`. Only
+        /// services get graceful stops by default.
         "kinds" kinds: Option<Vec<WithSpan<ValidatedName<Faults>>>>,
         /// Further kinds, beside those of `kinds`.
         "more-kinds" more_kinds: Vec<WithSpan<ValidatedName<Faults>>> = "[]",

@@ -22,6 +22,7 @@ impl ShrinkSearch<'_> {
         self.cut_time();
         let schedule = self.best.spec.schedule.clone();
         self.reduce(schedule, |spec, schedule| spec.schedule = schedule);
+        self.cut_stalls();
         self.cut_time();
         if !self.needs_whole_run() {
             self.keep_keys();

@@ -7,6 +7,7 @@
 //! 1. *Cuts* remove unneeded faults, operations and the time after the failure. Lists are cut by delta debugging
 //!    (Zeller and Hildebrandt, *Simplifying and Isolating Failure-Inducing Input*, 2002). Every draw is keyed, so a
 //!    removal does not change other draws. Later events still shift, which can lose a timing-dependent failure.
+//!    The stalls of threads have a cut of their own (`stalls.rs`).
 //! 2. *Draws* build short runs from a few of the faults that struck, placed close together. Each fault is triggered by
 //!    a time or a node state, and has its original targets or new ones. These runs have few or no operations and a new
 //!    world seed. Thousands of them cost no more than the original run, and any that fails in the same way is an
@@ -24,6 +25,7 @@ mod draw;
 mod fault_reductions;
 mod reductions;
 mod search;
+mod stalls;
 mod weight;
 mod workers;
 
@@ -188,7 +190,7 @@ impl ShrinkSearch<'_> {
             let salts = if self.has_commands() { SALTS / COMMAND_SALTS_DIVISOR } else { SALTS };
             let worlds = (0..salts).flat_map(|_| &reductions);
             let salted: Vec<RunSpec> = worlds.map(|spec| self.salted(spec.clone())).collect();
-            if self.first(salted).is_none() {
+            if self.first(salted).is_none() && !self.pin_stalls() {
                 return;
             }
         }

@@ -8,7 +8,7 @@ use run::{RunContext, RunSpec};
 use super::weight::{least, weight};
 use super::{Effort, Progress, Size, Workers};
 use crate::registry;
-use crate::report::{Finding, Fired, Report, Verdict};
+use crate::report::{Finding, Fired, Report, ThreadStall, Verdict};
 use crate::scenario::KnownFinding;
 
 /// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
@@ -23,6 +23,9 @@ pub(super) struct FailingRun {
     pub(super) fired: Vec<Fired>,
     pub(super) end: Time,
     pub(super) invoked: Vec<(ClientId, u64)>,
+    pub(super) stalls: Vec<ThreadStall>,
+    /// See [`RunResult::load_start`](run::RunResult::load_start).
+    pub(super) load_start: Time,
     weight: u64,
     /// The name of the known finding that it shows.
     known: Option<String>,
@@ -30,14 +33,27 @@ pub(super) struct FailingRun {
 
 impl FailingRun {
     /// Runs and weighs a spec.
-    pub(super) fn of(spec: RunSpec, known: &[KnownFinding]) -> Self {
+    pub(super) fn of(mut spec: RunSpec, known: &[KnownFinding]) -> Self {
         let run = registry::run_spec(&spec, RunContext::default());
         let struck = run.report.fired.iter().filter(|fired| fired.action.is_some()).count();
         let weight = weight(&spec, struck, run.invoked.len(), run.report.simulated);
         let known = KnownFinding::of_run(known, &run).map(|finding| finding.name.clone());
         let fired = run.fired_in_spec_time();
         let end = run.spec_time(run.report.simulated);
-        Self { spec, fired, end, report: run.report, invoked: run.invoked, weight, known }
+        let guests = run.guests.unwrap_or_default();
+        // Finding a loop again would take seconds in each later run.
+        spec.busy_loops = guests.busy_loops;
+        Self {
+            spec,
+            fired,
+            end,
+            report: run.report,
+            invoked: run.invoked,
+            stalls: guests.stalls,
+            load_start: run.load_start,
+            weight,
+            known,
+        }
     }
 
     pub(super) fn size(&self) -> Size {

@@ -9,8 +9,11 @@ use std::time::Duration;
 use contract::Time;
 use sim::config::{DiskConfig, Latency, NetConfig, disk_profile};
 
-use crate::plan::{CommitMode, Draw, Isolation, Targets, TransactionPlan, Trigger, WorkloadPlan};
-use crate::spec::{RunSpec, ScheduleEntry};
+use super::stalls::draws_stalls;
+use crate::plan::{
+    CommitMode, Draw, Isolation, PlannedFault, Targets, TransactionPlan, Trigger, WorkloadPlan,
+};
+use crate::spec::{RunSpec, ScheduleEntry, StallPlaces};
 
 const FAULT: u64 = 100_000;
 const TARGET: u64 = 3_000;
@@ -28,6 +31,10 @@ const LISTED: u64 = 10;
 const ODD: u64 = 100;
 /// Enabling all points of a program. A failure needs only a few, which can be named.
 const ALL_POINTS: u64 = 10_000 * FAULT;
+/// A place at which threads stall again and again. A run with fewer places is better, even if it fails later.
+const STALL_PLACE: u64 = 1_000 * FAULT;
+/// The places that a fault is taken to draw, unless it lists some.
+const DRAWN_PLACES: u64 = 100_000;
 /// One second of a run. One second of a fault weighs an eighth of this.
 const SECOND: u64 = 4_000;
 
@@ -87,7 +94,15 @@ fn faults(spec: &RunSpec) -> u64 {
         let lasts = Time::ZERO + fault.action.lasts.as_ref().map_or(Duration::ZERO, Draw::max);
         FAULT + targets as u64 * TARGET + trigger + shape + time(lasts) / 8 + odd(lasts) + odd_start
     };
-    spec.schedule.iter().map(of).sum()
+    spec.schedule.iter().map(of).chain(spec.faults().map(|fault| stall_places(spec, fault))).sum()
+}
+
+fn stall_places(spec: &RunSpec, fault: &PlannedFault) -> u64 {
+    match spec.stall_places(fault) {
+        Some(StallPlaces::Among(places)) => places.len() as u64 * STALL_PLACE,
+        _ if draws_stalls(spec, fault) => DRAWN_PLACES * STALL_PLACE,
+        _ => 0,
+    }
 }
 
 fn world(spec: &RunSpec) -> u64 {

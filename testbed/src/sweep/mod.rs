@@ -25,6 +25,8 @@ mod tally;
 mod totals;
 mod work;
 
+pub use sim::code::{FileCoverage, FunctionCoverage};
+
 pub use caveat::{Caveat, Conclusion};
 pub use record::{RunRecord, summary_evidence};
 pub use select::{Selection, SelectionError};

@@ -105,7 +105,9 @@ impl RunRecord {
             Some(answer) => answer.unwrap_or_else(Self::unfinished),
             None => Self::once(&spec, scenario.usual(), known, context, &mut limits()),
         };
-        let mut record = run(RunContext::default());
+        let mut context = RunContext::default();
+        context.functions.clone_from(&work.functions);
+        let mut record = run(context);
         let is_violation = record.new_signature().is_some();
         if record.digest.is_some() && twice::is_due_at(task.seed_index, is_violation) {
             let is_watched = twice::is_watched_at(task.seed_index, work.seeds.len());

@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use contract::{Bug, Seed};
 use run::limit::Exceeded;
+use sim::code::FunctionCoverage;
 
 use super::RunRecord;
 use crate::scenario::{Scenario, ScenarioError, Seeds};
@@ -30,6 +31,8 @@ pub struct Work {
     pub require_sometimes: bool,
     /// A program and its arguments that [serve](super::isolated::serve) one run. If empty, all runs share this process.
     pub isolation: Vec<std::ffi::OsString>,
+    /// If given, it learns which functions of the nodes' commands run.
+    pub functions: Option<FunctionCoverage>,
 }
 
 /// One run, as indexes into a [`Work`]. Tasks are ordered as [`Work::tasks`] lists them.
@@ -53,6 +56,7 @@ impl Work {
             memory: None,
             require_sometimes: false,
             isolation: Vec::new(),
+            functions: None,
         }
     }
 

@@ -44,6 +44,9 @@ pub(crate) struct SweepArgs {
     /// Save each result, and skip runs that are known
     #[arg(long, overrides_with = "fresh")]
     pub(crate) resume: bool,
+    /// List the functions of commands that never ran
+    #[arg(long, conflicts_with = "resume")]
+    pub(crate) coverage: bool,
     /// Do not resume, even with a seedbed.toml
     #[arg(long)]
     pub(crate) fresh: bool,

@@ -55,7 +55,8 @@ pub(crate) fn apply(args: &mut SweepArgs, term: &Terminal) -> Result<(), Problem
     args.max_failures = args.max_failures.or(file.max_failures);
     args.out = args.out.take().or(file.out);
     args.output.junit = args.output.junit.take().or(file.output.junit);
-    args.resume |= file.resume && !args.fresh;
+    // A saved result does not say which functions its run has reached.
+    args.resume |= file.resume && !args.fresh && !args.coverage;
     Ok(())
 }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use testbed::sweep::{KnownRuns, ScenarioTotals, Sweep};
 
-use super::SweepReport;
 use super::args::JsonFormat;
+use super::{SweepReport, coverage};
 use crate::exit::Exit;
 use crate::properties;
 use crate::term::Terminal;
@@ -31,7 +31,7 @@ fn document(SweepReport { sweep, took, go_on }: &SweepReport<'_>) -> Value {
     let unstable = sweep.scenarios.iter().flat_map(|totals| {
         totals.unstable.iter().map(|seed| json!({ "file": totals.scenario.source().file, "seed": seed }))
     });
-    json!({
+    let mut document = json!({
         "scenarios": Vec::from_iter(sweep.scenarios.iter().map(|totals| scenario(sweep, totals))),
         "digest": sweep.total().digest,
         "bug": sweep.work.bug,
@@ -45,7 +45,11 @@ fn document(SweepReport { sweep, took, go_on }: &SweepReport<'_>) -> Value {
         "seconds": took.as_secs_f64(),
         "not_deterministic": Vec::from_iter(unstable),
         "conflicting_shards": sweep.conflicts,
-    })
+    });
+    if let Some(functions) = &sweep.work.functions {
+        document["coverage"] = coverage::document(functions);
+    }
+    document
 }
 
 fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {

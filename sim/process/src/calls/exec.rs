@@ -88,6 +88,7 @@ impl Call<'_> {
         state.program = executable.entry;
         state.actions.values_mut().for_each(|action| *action = action.after_exec());
         process.traps.take();
+        process.space.take();
         process.aio_contexts.take();
         process.timers.borrow_mut().retain(|key, _| matches!(key, TimerKey::Interval(_)));
         process.exit_signal.set(libc::SIGCHLD);

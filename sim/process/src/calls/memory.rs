@@ -9,7 +9,7 @@ use sim::SyncScope;
 use syscalls::Sysno;
 
 use super::arguments::{Fd, Flags};
-use super::{Call, Exception, Reply};
+use super::{Call, Reply};
 use crate::abi::{PAGE_BYTES, Ptr, Span};
 use crate::descriptor::Object;
 use crate::files::Content;
@@ -42,6 +42,9 @@ impl Call<'_> {
         offset: u64,
     ) -> Reply {
         let description = self.description(descriptor)?;
+        if flags.has(libc::MAP_FIXED) {
+            self.release_code(range);
+        }
         if let Object::Ring(ring) = &description.object {
             let offset = Ring::mapped_offset(offset)?;
             let arguments =
@@ -64,9 +67,11 @@ impl Call<'_> {
         }
         let arguments = [range.address, range.len, protection.register(), flags.register(), NO_FILE, offset];
         let Some(stored) = file.stored() else {
+            self.note_protection(protection);
             return Ok(self.tracee.map(&*file.real(self.kernel)?, is_shared, arguments)?);
         };
         stored.load().await?;
+        self.note_protection(protection);
         self.kernel.limit_mirrors();
         let mapped = MappedFile::new(&file.entry, stored, is_shared)?;
         let mirror = Rc::clone(&mapped.mirror);
@@ -77,17 +82,40 @@ impl Call<'_> {
             .remap(self.thread, || self.tracee.map(&mirror.memory, is_shared, arguments))?)
     }
 
+    pub(super) fn munmap(&self, range: Span) -> Reply {
+        self.release_code(range);
+        self.run_natively()
+    }
+
+    /// Breakpoints must not be planted into memory that has stopped being code.
+    fn release_code(&self, range: Span) {
+        let addresses = range.address..range.address.saturating_add(range.len);
+        self.thread.process.space().borrow_mut().release(self.tracee, addresses);
+    }
+
+    fn note_protection(&self, protection: Flags) {
+        if protection.has(libc::PROT_EXEC) {
+            self.thread.process.space().borrow_mut().note_new_code();
+        }
+    }
+
     pub(super) fn mprotect(&self, range: Span, protection: Flags) -> Reply {
+        self.release_code(range);
+        self.note_protection(protection);
         self.remap(Sysno::mprotect, [range.address, range.len, protection.register(), 0, 0, 0])
     }
 
     pub(super) fn mremap(&self, range: Span, new_len: u64, flags: Flags, new_start: Ptr<u8>) -> Reply {
+        self.release_code(range);
+        if flags.has(libc::MREMAP_FIXED) {
+            self.release_code(Span { address: new_start.address, len: new_len });
+        }
         self.remap(Sysno::mremap, [range.address, range.len, new_len, flags.register(), new_start.address, 0])
     }
 
     fn remap(&self, number: Sysno, arguments: [u64; 6]) -> Reply {
         if self.kernel.mappings.is_empty() {
-            return Err(Exception::Native);
+            return self.run_natively();
         }
         Ok(self.kernel.mappings.remap(self.thread, || self.tracee.call(number, arguments))?)
     }

@@ -106,7 +106,7 @@ impl Patience {
 /// The descriptor that stands for the object of a request of an io_uring.
 const RING_TARGET: Fd = Fd(i32::MIN);
 
-/// Who makes a call.
+/// The maker of a call.
 enum Origin {
     Thread,
     /// A request of an io_uring, which holds its object. It waits beside its thread, even for an object with `O_NONBLOCK`.
@@ -189,6 +189,9 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
     kernel.node.note(&[thread.id as u64, number, digested.unwrap_or(0)], || {
         call.describe(number, arguments, result)
     });
+    if !is_idle && kernel.code.borrow().holds_thread() {
+        (kernel.observer)(Observation::CallDuringHold(&call.describe(number, arguments, result)));
+    }
     // These fail only if the process has died, which the next resumption reports.
     let _ = match register {
         Some(register) => kernel
@@ -246,6 +249,15 @@ impl<'a> Call<'a> {
         };
         // This fails only if the process has died, which the next resumption reports.
         let _ = self.tracee.finish(to_register(result));
+    }
+
+    /// Leaves the call to the real kernel. Breakpoints depend on the memory map and the signal mask. So a call that
+    /// changes those cannot wait until the thread resumes, if the process may have any.
+    fn run_natively(&self) -> Reply {
+        if self.kernel.code.borrow().concerns(&self.thread.process.space().borrow()) {
+            self.tracee.complete()?;
+        }
+        Err(Exception::Native)
     }
 
     /// Reports a gap, and returns its error.

@@ -85,6 +85,9 @@ impl Call<'_> {
         child
             .exit_signal
             .set(Some(flags.0 & libc::CSIGNAL).filter(|number| *number <= SIGNAL_MAX).unwrap_or(0));
+        if flags.has(libc::CLONE_VM) {
+            child.space.replace(parent.space());
+        }
         if flags.has(libc::CLONE_PARENT) {
             child.parent.set(parent.parent.get());
         }

@@ -45,7 +45,7 @@ impl Call<'_> {
     /// The real kernel keeps the mask. A pending signal must see the new one before the thread resumes.
     pub(super) fn set_mask(&self, how: i32, new: Ptr<SignalSet>, old: Ptr<SignalSet>, len: u64) -> Reply {
         match self.thread.pending_signals() {
-            0 => Err(Exception::Native),
+            0 => self.run_natively(),
             _ => Ok(self
                 .tracee
                 .call(Sysno::rt_sigprocmask, [how as u64, new.address, old.address, len, 0, 0])?),
@@ -54,9 +54,10 @@ impl Call<'_> {
 
     /// The end of a handler restores the mask, which may let the next signal through.
     pub(super) fn return_from_handler(&self) -> Reply {
-        if self.thread.pending_signals() != 0 {
-            self.tracee.complete()?;
+        if self.thread.pending_signals() == 0 {
+            return self.run_natively();
         }
+        self.tracee.complete()?;
         Err(Exception::Native)
     }
 
@@ -84,7 +85,7 @@ impl Call<'_> {
             self.kernel.end_process(&self.thread.process, exit);
             return Err(Errno::ESRCH);
         }
-        if self.tracee.has_sent_signal() {
+        if self.tracee.sent_signal().is_some() {
             // The signal is pending, so this returns at once. The kernel restores the thread's own mask after the handler.
             let _ = self.tracee.call(Sysno::rt_sigsuspend, [pointer.address, SET_BYTES, 0, 0, 0, 0]);
         }

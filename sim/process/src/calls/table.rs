@@ -244,7 +244,7 @@ table! { |call|
     mmap(range: Span, protection: Flags, flags: Flags, fd: Fd, offset: u64)
         [native if flags has MAP_ANONYMOUS] [undigested]
         => emulated(call.mmap(range, protection, flags, fd, offset).await);
-    munmap(_range: Span) => native;
+    munmap(range: Span) => watched(call.munmap(range));
     mremap(range: Span, new_len: u64, flags: Flags, new_start: Ptr<u8>)
         => watched(call.mremap(range, new_len, flags, new_start));
     mprotect(range: Span, protection: Flags) => watched(call.mprotect(range, protection));

@@ -16,7 +16,6 @@ mod traps;
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::ops::Range;
-use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 use std::time::Duration;
 
@@ -64,22 +63,13 @@ impl Mappings {
 
     /// The file that a region shares with its volume.
     pub(crate) fn shared_by(&self, region: &Region) -> Option<Rc<MappedFile>> {
-        if !region.is_shared() || !region.is_of_supervisor() {
-            return None;
-        }
-        self.files
-            .borrow()
-            .iter()
-            .find(|mapped| mapped.is_shared && mapped.mirror.inode == region.inode)
-            .cloned()
+        self.mirrored_by(region).filter(|mapped| region.is_shared() && mapped.is_shared)
     }
 
-    /// The path of the file whose mirror a region shows.
-    pub(crate) fn path_of(&self, region: &Region) -> Option<PathBuf> {
+    /// The file whose mirror a region shows.
+    pub(crate) fn mirrored_by(&self, region: &Region) -> Option<Rc<MappedFile>> {
         let files = self.files.borrow();
-        let mapped =
-            files.iter().find(|mapped| region.is_of_supervisor() && mapped.mirror.inode == region.inode)?;
-        Some(mapped.entry.shown_path())
+        files.iter().find(|mapped| region.is_of_supervisor() && mapped.mirror.inode == region.inode).cloned()
     }
 
     pub(crate) fn collect_stores(&self) {

@@ -122,7 +122,8 @@ fn descriptor_details(descriptor: &Descriptor) -> KernelFile {
 /// A line of proc_pid_maps(5), without the host's devices and inodes.
 fn line_of_map(kernel: &Kernel, region: &Region) -> String {
     let Region { addresses, rights, offset, name, .. } = region;
-    let name = kernel.mappings.path_of(region).unwrap_or_else(|| kernel.files.base.disguise(name.as_ref()));
+    let stored = kernel.mappings.mirrored_by(region).map(|mapped| mapped.entry.shown_path());
+    let name = stored.unwrap_or_else(|| kernel.files.base.disguise(name.as_ref()));
     format!(
         "{:08x}-{:08x} {rights} {offset:08x} 00:00 0 {}\n",
         addresses.start,

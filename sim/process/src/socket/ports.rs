@@ -85,7 +85,7 @@ impl Ports {
         Ok(self.add(address, reuse))
     }
 
-    /// Claims an address, whoever else has it.
+    /// Claims an address without a check for conflicts.
     pub(super) fn add(&self, address: SocketAddr, reuse: Reuse) -> Rc<Claim> {
         let claim = Rc::new(Claim {
             address,
@@ -100,7 +100,7 @@ impl Ports {
         claim
     }
 
-    /// Of the sockets that share an address through `SO_REUSEADDR`, only one may listen.
+    /// Marks a claim as listening. `SO_REUSEADDR` lets sockets share an address, but only one of them may listen.
     pub(super) fn listen(&self, claim: &Claim) -> nix::Result<()> {
         let is_rival = |other: &Rc<Claim>| {
             other.is_held()

@@ -36,7 +36,7 @@ pub(crate) struct UnixSocket {
     /// A bound socket keeps its file open.
     file: OnceCell<Rc<Inode>>,
     peer: RefCell<Option<Peer>>,
-    /// Who made the connection's other end. A listener has its own here, for those who connect.
+    /// The answer to `SO_PEERCRED`. A listener keeps its own identity here, and each connecting socket copies it.
     peer_identity: Cell<Option<Identity>>,
     /// `None` unless it listens.
     backlog: Cell<Option<usize>>,
@@ -142,7 +142,7 @@ impl UnixSocket {
             State::Listening => return Err(Errno::EINVAL),
             _ => {}
         }
-        // Of a listener's options, only this one is passed on (`unix_sock_inherit_flags`).
+        // The accepted socket inherits only `SO_PASSCRED` from the listener (`unix_sock_inherit_flags`).
         let options = Options::new(self.class());
         options.set_number(libc::SOL_SOCKET, libc::SO_PASSCRED, listener.passes_credentials().into());
         let other = Self::new(Common::with(options, listener.common.owner, &self.common.changes));
@@ -377,7 +377,7 @@ impl Socket for UnixSocket {
 }
 
 impl Drop for UnixSocket {
-    /// As `unix_release_sock`. Whoever loses data or a connection that was never accepted gets a reset.
+    /// A peer gets `ECONNRESET` if its data was not read, or its connection was not accepted (`unix_release_sock`).
     fn drop(&mut self) {
         for caller in self.unaccepted.get_mut().iter().filter_map(|socket| socket.live_peer()) {
             caller.common.error.set(Some(Errno::ECONNRESET));

@@ -1,5 +1,6 @@
 //! The mechanism: stops, registers and memory of real threads. Nothing here knows the simulated world.
 
+mod breakpoint;
 pub(crate) mod core_file;
 mod cpu;
 mod elf;
@@ -12,6 +13,7 @@ mod sys;
 mod tracee;
 mod vdso;
 
+pub(crate) use breakpoint::INT3;
 pub(crate) use cpu::cpu_description;
 pub use cpu::{can_hide_rdrand, cpu_model};
 pub(crate) use maps::Region;

@@ -3,19 +3,22 @@
 //! A timer interrupts the thread at an arbitrary instruction, which must not affect the run. But if one turn of a loop
 //! changes neither registers nor memory, all turns are alike. The thread then stops at a fixed place in the loop.
 
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
 use std::hash::{DefaultHasher, Hasher};
 
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
 
-use super::sys::Until;
 use super::{Region, Stop, Tracee};
 
 /// The most instructions in one turn.
 const TURN_MAX: usize = 300;
 /// The flags that instructions compute (Intel's manual, volume 1, §3.4.3.1).
 const STATUS_FLAGS: u64 = 0x8d5;
+/// The instructions that are sampled in a loop whose turns differ. Each takes about 10 µs.
+const SAMPLE_STEPS: usize = 100_000;
 const PART_BYTES: u64 = 1 << 20;
 
 /// The instruction pointer, and then the other registers.
@@ -46,7 +49,7 @@ impl Tracee {
         };
         let (last, place) = (0..).zip(&turn).min_by_key(|(_, registers)| *registers).ok_or(Errno::EINVAL)?;
         for _ in 0..=last {
-            self.run_until(Until::Instruction, 0)?;
+            self.run_instruction()?;
         }
         self.registers.set(ptrace::getregs(self.thread)?);
         Ok(Some(Stop::Spin(place[0])))
@@ -61,11 +64,27 @@ impl Tracee {
         })
     }
 
+    /// The instructions that a thread keeps repeating, those of its outermost function first.
+    ///
+    /// That order does not depend on where the watchdog has stopped the thread, if the sample covers two turns.
+    pub(crate) fn repeated_instructions(&self) -> nix::Result<Vec<u64>> {
+        let mut visits = BTreeMap::new();
+        for _ in 0..SAMPLE_STEPS {
+            let registers = ptrace::getregs(self.thread)?;
+            // The stack grows downwards.
+            *visits.entry((Reverse(registers.rsp), registers.rip)).or_insert(0) += 1;
+            if self.run_instruction()?.is_some() {
+                break;
+            }
+        }
+        Ok(visits.into_iter().filter(|(_, count)| *count > 1).map(|((_, address), _)| address).collect())
+    }
+
     fn turn(&self) -> nix::Result<Turn> {
         let start = self.general_registers()?;
         let mut turn = Vec::new();
         while turn.len() < TURN_MAX {
-            if let Some(stop) = self.run_until(Until::Instruction, 0)? {
+            if let Some(stop) = self.run_instruction()? {
                 return Ok(Turn::Stopped(stop));
             }
             turn.push(self.general_registers()?);

@@ -224,8 +224,9 @@ impl Tracee {
         sys::send_signal(self.process, self.thread, signal)
     }
 
-    pub(crate) fn has_sent_signal(&self) -> bool {
-        self.sent_signal.borrow().is_some()
+    /// The signal whose handler runs when the thread resumes.
+    pub(crate) fn sent_signal(&self) -> Option<i32> {
+        self.sent_signal.borrow().map(|(signal, _)| signal)
     }
 
     /// The signal mask. Bit 0 is signal 1.

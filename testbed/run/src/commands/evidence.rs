@@ -88,6 +88,7 @@ impl Evidence {
         }
         let involved = involved_values(&violation.subjects, records);
         writes.borrow().add_losses(&mut violation, &involved, records.violated_at.unwrap_or(now));
+        violation.evidence.extend(self.deployment.stalls.borrow().evidence(&self.deployment.expander.names));
         violation
     }
 

@@ -7,6 +7,8 @@
 //! the evidence that they leave.
 
 #[cfg(supervises)]
+mod attempts;
+#[cfg(supervises)]
 mod evidence;
 #[cfg(supervises)]
 mod host;

@@ -8,6 +8,7 @@ use contract::FailureModel;
 pub use process::guest_cpu_time;
 use serde_json::Value;
 
+use super::attempts::{Attempt, until_no_new_loop};
 use super::evidence::Evidence;
 pub use super::host::{HostFacts, examine_host, missing_program, named_files};
 use super::supervisor::ServiceSupervisor;
@@ -23,6 +24,7 @@ use crate::services::output::OutputLog;
 pub use crate::services::output::check_pattern;
 use crate::services::writes::WriteLedger;
 use crate::spec::CommandSpec;
+use crate::spec::plan::is_of_swarm;
 use crate::suite::Suite;
 pub use crate::suite::folder::check_test_folder;
 use crate::{Harness, RunContext, RunResult, RunSpec};
@@ -36,7 +38,7 @@ use crate::{Harness, RunContext, RunResult, RunSpec};
 /// # Panics
 /// If the spec has no commands, or they would not pass [`check`](super::check).
 pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Result<RunResult, Unfinished> {
-    supervise(spec, None, context, exceeded)
+    until_no_new_loop(spec, context, |spec, context| supervise(spec, None, context, exceeded))
 }
 
 /// Like [`run`], for a setup that has named a [command](Testbed::command). The setup has the clients and the properties.
@@ -51,7 +53,7 @@ pub fn run_with_setup(
 ) -> Result<RunResult, Unfinished> {
     let mut spec = spec.clone();
     spec.system.commands = Some(Box::new(command));
-    supervise(&spec, Some(setup), context, exceeded)
+    until_no_new_loop(&spec, context, |spec, context| supervise(spec, Some(setup), context, exceeded))
 }
 
 fn supervise(
@@ -59,10 +61,11 @@ fn supervise(
     own_setup: Option<&dyn Fn(&mut Testbed)>,
     context: RunContext,
     exceeded: &mut Ask<'_>,
-) -> Result<RunResult, Unfinished> {
+) -> Attempt {
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
     let output = OutputLog::new(commands, context.keep_disks, context.recorder.clone());
     let cores = context.cores.clone();
+    let functions = context.functions.clone();
     let (extended, more_machines) = protocol::extend_world(spec.clone());
     let mut harness = Harness::new(&extended, context, more_machines, program::who_runs);
     let world = Rc::new(harness.world.clone());
@@ -77,6 +80,10 @@ fn supervise(
         nodes: RefCell::default(),
         output,
         writes: RefCell::new(WriteLedger::new(spec)),
+        stalls: RefCell::default(),
+        busy_loops: spec.busy_loops.clone(),
+        new_loop: RefCell::default(),
+        functions,
         report: RefCell::default(),
         has_asserted: Cell::new(false),
         ending: RefCell::default(),
@@ -119,6 +126,12 @@ fn supervise(
     let mut result = programs::run_on(harness, &setup, FailureModel::MINORITY, exceeded)?;
 
     let mut guests = GuestReport { output: deployment.output.take_kept(), ..deployment.report.take() };
+    guests.stalls = deployment.stalls.borrow().stalls(result.report.simulated);
+    guests.busy_loops.clone_from(&spec.busy_loops);
+    let was_to_stall = spec.faults().any(|fault| fault.action.kind.stalls_threads() && !is_of_swarm(fault));
+    if result.ending == Ending::Passed && was_to_stall && guests.stalls.is_empty() {
+        result.warnings.insert(RunWarning::NoStall);
+    }
     if let Ending::Limit(unfinished) = result.ending {
         guests.unfinished = Some(unfinished);
     }
@@ -131,7 +144,7 @@ fn supervise(
         protocol.report(&mut records.borrow_mut(), &mut guests);
     }
     result.guests = Some(guests);
-    Ok(result)
+    Ok((result, deployment.new_loop.take()))
 }
 
 fn add_clients(bed: &mut Testbed, spec: &RunSpec, protocol: Rc<dyn Protocol>) {

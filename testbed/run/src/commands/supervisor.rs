@@ -6,6 +6,7 @@ use std::rc::Rc;
 use contract::NodeId;
 use futures::future::LocalBoxFuture;
 use program::Node;
+use sim::code::StallRule;
 use sim::fault::Fault;
 
 use crate::programs::{Supervisor, Testbed};
@@ -121,6 +122,14 @@ impl Supervisor for ServiceSupervisor {
 
     fn is_operating(&self, operator: &str) -> bool {
         self.deployment.is_operating(operator)
+    }
+
+    fn begin_stalls(&self, node: NodeId, id: u32, rule: &StallRule, key: u64) {
+        self.deployment.begin_stalls(node, id, rule, key);
+    }
+
+    fn end_stalls(&self, node: NodeId, id: u32) {
+        self.deployment.end_stalls(node, id);
     }
 
     fn close(&self) {

@@ -8,6 +8,7 @@ use std::rc::Rc;
 use contract::kv::{Op, Ret};
 use contract::{ClientId, History, OpId, Time};
 use sim::DiskEntry;
+use sim::code::FunctionCoverage;
 use timeline::Recorder;
 
 use crate::history::records::TransactionHistory;
@@ -37,6 +38,8 @@ pub struct RunContext {
     pub keep_disks: bool,
     /// An existing folder. It gets a core file of each process that a node's commands have at the end.
     pub cores: Option<PathBuf>,
+    /// Learns which functions of the nodes' commands run.
+    pub functions: Option<FunctionCoverage>,
     /// The run ends undecided at this time, with no recovery and no final check.
     pub stop_at: Option<Time>,
     /// Gets the simulated time before each poll of the limits, and [`Time::FAR`] once only the checks remain.

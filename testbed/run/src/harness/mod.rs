@@ -127,6 +127,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             keep_history,
             keep_disks,
             cores: _,
+            functions: _,
             stop_at,
             reached,
         } = context;

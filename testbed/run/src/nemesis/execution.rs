@@ -36,6 +36,11 @@ impl Nemesis {
                     .stop_gracefully(action, nodes(), system)
                     .map_err(|why| skip_reason.unwrap_or(why));
             }
+            kind if kind.stalls_threads() => {
+                return self
+                    .begin_stalls(name, action, nodes(), system)
+                    .map_err(|why| skip_reason.unwrap_or(why));
+            }
             Kind::Operator => return self.operate(&details, nodes(), system),
             _ => {}
         }

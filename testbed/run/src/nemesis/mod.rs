@@ -12,8 +12,8 @@
 //! 2. `plan/target.rs` resolves targets to nodes. Random targets of timed faults are drawn with the spec. Roles such as
 //!    `@leader` are resolved when the fault strikes. `clients.rs` resolves the clients among the targets.
 //! 3. `fault_limit.rs` withholds faults that exceed what the protocol declares to survive.
-//! 4. `execution.rs` carries the action out. `strike.rs` turns most into faults of the world, and `stops.rs` follows
-//!    graceful stops.
+//! 4. `execution.rs` carries the action out. `strike.rs` turns most into faults of the world, `stops.rs` follows
+//!    graceful stops, and `stalls.rs` stalls the threads of commands.
 //!
 //! The trace and the report record each fired fault with its time, targets and cause, so it can be planned again. Every
 //! draw is keyed by (fault, number of chances so far), so one fault does not shift another's draws. Fault points in
@@ -29,6 +29,7 @@ mod clients;
 mod execution;
 mod fault_limit;
 mod requests;
+mod stalls;
 mod steps;
 mod stops;
 mod strike;
@@ -60,6 +61,7 @@ use crate::spec::plan::{
 use crate::spec::{Exposure, RunSpec, ScheduleEntry};
 use clients::{ClientResolver, LockHolderQuery};
 use fault_limit::FaultLimiter;
+use stalls::ActiveStalls;
 pub(crate) use steps::{AppliedEntry, StepTraps};
 use stops::GracefulStops;
 pub use target::{Alarms, FaultTarget, FaultTarget as Ground, SharedAlarms, Stop, Wake};
@@ -98,6 +100,8 @@ pub struct Nemesis {
     has_ended_early: bool,
     core: Core,
     in_force: BTreeMap<u32, Vec<ActiveFault>>,
+    /// These share the numbers of `in_force`.
+    stalls: BTreeMap<u32, ActiveStalls>,
     begun: u32,
     alarms: SharedAlarms,
     traps: Rc<RefCell<CallTraps>>,
@@ -155,6 +159,7 @@ impl Nemesis {
             has_ended_early: false,
             core: spec.checks.liveness.map_or(Core::All, |liveness| liveness.core),
             in_force: BTreeMap::new(),
+            stalls: BTreeMap::new(),
             begun: 0,
             alarms,
             traps,
@@ -237,6 +242,7 @@ impl Nemesis {
             Wake::Fault(_) | Wake::Quiet if self.has_ended_early => {}
             Wake::Fault(id) => self.on_due(id, system),
             Wake::End(number) => {
+                self.end_stalls(number, system);
                 for ActiveFault { fault, injected, .. } in self.in_force.remove(&number).unwrap_or_default() {
                     self.heal(&fault, injected, system);
                 }
@@ -275,6 +281,9 @@ impl Nemesis {
     /// Stops firing, and heals the faults of all nodes or of a core.
     fn end(&mut self, system: &mut dyn FaultTarget) {
         self.quiet = true;
+        for number in Vec::from_iter(self.stalls.keys().copied()) {
+            self.end_stalls(number, system);
+        }
         let core = self.draw_core();
         for faults in std::mem::take(&mut self.in_force).into_values() {
             for ActiveFault { fault, node, injected, .. } in faults {

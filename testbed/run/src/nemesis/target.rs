@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use contract::{Control, Membership, NodeId, Seed, Time};
 use sim::Injected;
+use sim::code::StallRule;
 use sim::fault::Fault;
 
 use crate::spec::plan::Kind;
@@ -136,6 +137,10 @@ pub trait FaultTarget {
     fn is_operating(&self, _operator: &str) -> bool {
         false
     }
+    /// Lets the threads of a node stall by a rule, also after a restart. `key` decides the rule's draws.
+    fn begin_stalls(&mut self, _node: NodeId, _id: u32, _rule: &StallRule, _key: u64) {}
+    /// Ends the rule with this id.
+    fn end_stalls(&mut self, _node: NodeId, _id: u32) {}
     /// The paths on a node's disk, if faults can be [confined](Self::confine_damage) to some.
     fn paths(&self, _node: NodeId) -> Vec<Rc<str>> {
         Vec::new()

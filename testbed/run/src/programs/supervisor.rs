@@ -2,6 +2,7 @@
 
 use contract::NodeId;
 use futures::future::LocalBoxFuture;
+use sim::code::StallRule;
 use sim::fault::Fault;
 
 use crate::report::Ending;
@@ -33,6 +34,8 @@ pub(crate) trait Supervisor {
     /// The task that runs an operator's command on a node's machine.
     fn operate(&self, node: NodeId, operator: &str) -> LocalBoxFuture<'static, ()>;
     fn is_operating(&self, operator: &str) -> bool;
+    fn begin_stalls(&self, node: NodeId, id: u32, rule: &StallRule, key: u64);
+    fn end_stalls(&self, node: NodeId, id: u32);
 
     /// The run is over, and the machines still exist.
     fn close(&self);

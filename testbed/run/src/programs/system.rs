@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use contract::{Control, FailureModel, Membership, NodeId, Role, Seed, Time};
 use program::{Machine, Packet, Runtime, Shared, WatchedRun};
+use sim::code::StallRule;
 use sim::fault::Fault;
 use sim::{Event, Injected, World};
 
@@ -354,6 +355,18 @@ impl FaultTarget for ProgramCluster {
 
     fn is_operating(&self, operator: &str) -> bool {
         self.supervisor.as_ref().is_some_and(|supervisor| supervisor.is_operating(operator))
+    }
+
+    fn begin_stalls(&mut self, node: NodeId, id: u32, rule: &StallRule, key: u64) {
+        if let Some(supervisor) = &self.supervisor {
+            supervisor.begin_stalls(node, id, rule, key);
+        }
+    }
+
+    fn end_stalls(&mut self, node: NodeId, id: u32) {
+        if let Some(supervisor) = &self.supervisor {
+            supervisor.end_stalls(node, id);
+        }
     }
 
     fn paths(&self, node: NodeId) -> Vec<Rc<str>> {

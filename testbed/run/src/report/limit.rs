@@ -51,6 +51,15 @@ pub enum Exceeded {
         /// The thread's id in the guest.
         thread: i32,
     },
+    /// Like [`Spin`](Self::Spin), in a known function.
+    Loop {
+        /// The node or client.
+        machine: Address,
+        /// The thread's id in the guest.
+        thread: i32,
+        /// The function and its file, for people.
+        site: &'static str,
+    },
 }
 
 /// A resource of which the commands of one machine get a limited amount.
@@ -118,6 +127,9 @@ impl fmt::Display for Exceeded {
             },
             Self::Spin { machine, thread, address } => {
                 write!(f, "thread {thread} of {machine} spins at {address:#x}, without a system call")
+            }
+            Self::Loop { machine, thread, site } => {
+                write!(f, "thread {thread} of {machine} spins in {site}, without a system call")
             }
             Self::Busy { machine, thread } => write!(
                 f,

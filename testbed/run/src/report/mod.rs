@@ -20,6 +20,7 @@ use checker::formats::Recording;
 use checker::rules::{OutcomeCounts, SetStatistics};
 use contract::{Address, Bug, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
+use sim::code::{BusyLoop, CodePlace};
 use sim::{Digest, WorldStats};
 pub use timeline::FindingKind;
 
@@ -246,6 +247,26 @@ pub struct GuestReport {
     pub maelstrom: Option<MaelstromReport>,
     /// The assertions of the guests, and the results of the test's and the operator's commands.
     pub properties: Properties,
+    /// The stalls of threads, in the order of their beginnings.
+    pub stalls: Vec<ThreadStall>,
+    /// The lock operations that threads reached while they could stall.
+    pub live_locks: BTreeSet<CodePlace>,
+    /// The [loops](crate::RunSpec::busy_loops) of the spec, with those that the run has added.
+    pub busy_loops: Vec<BusyLoop>,
+}
+
+/// One sleep of a thread between two system calls.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct ThreadStall {
+    /// The thread's node.
+    pub node: NodeId,
+    /// The instruction before which it slept.
+    pub place: CodePlace,
+    /// It was the first thread to come there since this time.
+    pub armed_at: Time,
+    /// When it went on.
+    pub until: Time,
 }
 
 /// The history and the figures of a run of Maelstrom's protocol.

@@ -20,6 +20,8 @@ pub enum RunWarning {
     NoChecks,
     /// No fault struck during the test's `run`. It may have ended too soon.
     RunWithoutFaults,
+    /// A listed fault was to stall threads, but none came to one of its places.
+    NoStall,
 }
 
 impl fmt::Display for RunWarning {
@@ -29,6 +31,7 @@ impl fmt::Display for RunWarning {
             Self::IdleFault(name) => write!(f, "the fault `{name}` never fired"),
             Self::NoReads => f.write_str("the workload has no reads, so a lost write cannot show"),
             Self::RunWithoutFaults => f.write_str("no fault struck during `test.run`"),
+            Self::NoStall => f.write_str("no thread stalled, because none came to a place for stalls"),
             Self::NoChecks => f.write_str("only exits were checked; add a [test], a client or assertions"),
         }
     }

@@ -9,6 +9,7 @@ use std::rc::{Rc, Weak};
 use contract::{Address, NodeId, Time};
 use process::{Exit, Linux, MappedFiles};
 use program::Packet;
+use sim::code::{BusyLoop, FunctionCoverage};
 use sim::config::WorldSettings;
 use sim::{DiskEntry, World};
 
@@ -17,6 +18,7 @@ use super::gaps::GapLog;
 use super::lifecycle::{Lifecycle, NodeStatus};
 use super::model::Stage;
 use super::output::OutputLog;
+use super::stalls::StallLog;
 use super::writes::WriteLedger;
 use crate::nemesis::{CallTraps, Wake};
 use crate::report::limit::{Exceeded, Unfinished};
@@ -33,6 +35,13 @@ pub(crate) struct Deployment {
     pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,
     pub(crate) output: OutputLog,
     pub(crate) writes: RefCell<WriteLedger>,
+    pub(crate) stalls: RefCell<StallLog>,
+    /// See [`RunSpec::busy_loops`](crate::RunSpec::busy_loops).
+    pub(crate) busy_loops: Vec<BusyLoop>,
+    /// The loop that has ended the run, if a further run may get past it.
+    pub(crate) new_loop: RefCell<Option<BusyLoop>>,
+    /// See [`RunContext::functions`](crate::RunContext::functions).
+    pub(crate) functions: Option<FunctionCoverage>,
     pub(crate) report: RefCell<GuestReport>,
     /// Whether a guest has evaluated an assertion.
     pub(crate) has_asserted: Cell<bool>,
@@ -114,6 +123,7 @@ impl Deployment {
 
     pub(crate) fn after_down(&self, node: NodeId, lost_power: bool) {
         self.writes.borrow_mut().after_down(node, self.now(), lost_power, &self.disk(node));
+        self.stalls.borrow_mut().after_down(node, self.now());
         let mut state = self.node(node);
         state.exit = None;
         state.disk_errors = 0;

@@ -17,7 +17,9 @@ use super::assertions::RecordBuffers;
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
 use super::gaps::GAPS_MAX;
+use super::stalls::NewStall;
 use crate::nemesis::Wake;
+use crate::report::lasting;
 use crate::report::limit::{Exceeded, GuestResource};
 
 /// A longer line of output counts as several.
@@ -65,6 +67,9 @@ impl GuestMachine {
         linux.set_size(deployment.settings.guest_cores, deployment.settings.guest_memory);
         linux.mount(deployment.expander.project.clone());
         linux.name_machines(deployment.expander.host_names());
+        for busy in &deployment.busy_loops {
+            linux.yield_in(busy.clone());
+        }
         deployment.output.restart(address);
         let limited = Rc::clone(&linux);
         let ended = Rc::clone(deployment);
@@ -256,6 +261,16 @@ fn observe(
         Observation::Gap(gap) => record_gap(deployment, machine, gap),
         Observation::SdkOutput { process, bytes } => {
             deployment.read_sdk_output(machine, &mut buffers.borrow_mut(), process, bytes);
+        }
+        Observation::LiveLock(place) => _ = deployment.report.borrow_mut().live_locks.insert(place.clone()),
+        Observation::StallBegins { thread, site, armed_for, is_held } => {
+            deployment.note_stall(node, NewStall { thread, site, armed_for, is_held });
+        }
+        Observation::StallEnds { thread } => deployment.note_end_of_stall(node, thread),
+        Observation::CallDuringHold(call) => deployment.stalls.borrow_mut().note_call(node, call),
+        Observation::EndlessLoop { thread, site, remedy } => {
+            deployment.new_loop.replace(remedy.cloned());
+            deployment.end_at_limit(Exceeded::Loop { machine, thread, site: lasting(&site.description()) });
         }
         Observation::Progress => deployment.alert(),
         _ => {}

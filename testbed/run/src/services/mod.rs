@@ -41,4 +41,6 @@ pub(crate) mod readiness;
 #[cfg(supervises)]
 pub(crate) mod reports;
 #[cfg(supervises)]
+pub(crate) mod stalls;
+#[cfg(supervises)]
 pub(crate) mod writes;

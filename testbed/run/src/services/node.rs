@@ -85,6 +85,10 @@ impl<'a> Boot<'a> {
         let mapped = deployment.node(node).mapped.clone();
         let machine = GuestMachine::boot(deployment, mapped).await;
         deployment.node(node).linux = Rc::downgrade(&machine.linux);
+        deployment.stalls.borrow().resume(node, &machine.linux);
+        if let Some(functions) = &deployment.functions {
+            machine.linux.watch_functions(functions.clone());
+        }
         Self {
             deployment,
             node,

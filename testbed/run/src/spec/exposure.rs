@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
+use sim::code::CodePlace;
 
 use super::RunSpec;
 use super::plan::{Kind, origin};
@@ -21,6 +22,20 @@ pub struct FaultDetails {
     /// The pattern of the only paths that it may damage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub files: Option<String>,
+    /// The only places at which it stalls threads. Shrinking and hunts choose those.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub places: Option<StallPlaces>,
+}
+
+/// The places of a fault that stalls threads.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum StallPlaces {
+    /// Threads stall at these again and again.
+    Among(Vec<CodePlace>),
+    /// The first thread that comes to this place stays there until the fault ends.
+    Held(CodePlace),
 }
 
 impl FaultDetails {

@@ -30,11 +30,12 @@ use std::time::Duration;
 use checker::Consistency;
 use contract::{Bugs, ClientId, Membership, NodeId, Seed, Time};
 use serde::{Deserialize, Serialize};
+use sim::code::BusyLoop;
 use sim::config::{WorldConfig, WorldSettings};
 
 pub use self::commands::{ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
 pub use self::engine::EngineSpec;
-pub use self::exposure::{Exposure, FaultDetails};
+pub use self::exposure::{Exposure, FaultDetails, StallPlaces};
 pub use self::keys::{KeyAccess, KeyDistribution};
 pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload, Topology};
 pub use self::placement::PlacementSpec;
@@ -111,6 +112,9 @@ pub struct RunSpec {
     /// The further keys of faults, by their [`origin`](crate::spec::plan::origin).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub fault_details: BTreeMap<String, FaultDetails>,
+    /// The loops of commands in which other threads get to run. A run that meets a further one starts again with it.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub busy_loops: Vec<BusyLoop>,
     /// The fault limit.
     #[serde(default)]
     pub limits: Limits,
@@ -267,6 +271,7 @@ impl RunSpec {
             schedule: Vec::new(),
             client_targets: BTreeMap::new(),
             fault_details: BTreeMap::new(),
+            busy_loops: Vec::new(),
             limits: Limits::default(),
             zones: Vec::new(),
             founders: None,
@@ -299,6 +304,16 @@ impl RunSpec {
         self.schedule.iter_mut().filter_map(ScheduleEntry::fault_mut)
     }
 
+    /// Confines the faults with this [`origin`](plan::origin) to some places.
+    pub fn set_stall_places(&mut self, origin: &str, places: StallPlaces) {
+        self.fault_details.entry(origin.to_owned()).or_default().places = Some(places);
+    }
+
+    /// The places to which a fault is confined.
+    pub fn stall_places(&self, fault: &PlannedFault) -> Option<&StallPlaces> {
+        self.fault_details.get(plan::origin(&fault.name))?.places.as_ref()
+    }
+
     /// The branches, in order of time.
     pub fn branches(&self) -> impl DoubleEndedIterator<Item = Branch> {
         self.schedule.iter().filter_map(ScheduleEntry::branch)
@@ -307,6 +322,12 @@ impl RunSpec {
     /// Restores the order of the schedule after a change of times.
     pub fn sort_schedule(&mut self) {
         self.schedule.sort_by_key(|entry| entry.time().unwrap_or(Time::FAR));
+    }
+
+    /// Sorts the schedule, and gives its entries new ids in that order.
+    pub fn renumber_schedule(&mut self) {
+        self.sort_schedule();
+        (0..).zip(&mut self.schedule).for_each(|(id, entry)| entry.set_id(id));
     }
 
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.

@@ -68,6 +68,7 @@ pub fn run_on_own_thread(
         keep_history,
         keep_disks,
         cores,
+        functions,
         stop_at,
         reached,
     } = context;
@@ -93,6 +94,7 @@ pub fn run_on_own_thread(
             keep_history,
             keep_disks,
             cores,
+            functions,
             stop_at,
             reached: Rc::clone(&reached),
         };

@@ -102,6 +102,10 @@ sim::faults! { kinds;
     RollingRestart { "rolling-restart" Rest, Restart, &[],
         "nodes stop and restart in turn, each when the one before is ready" }
     Operator { "operator" Random, Instant, &[], "a command of the table [operator] runs on a node" }
+    ThreadStall { "thread-stall" Random, For, &[(Measure::Share, 0.0, 1.0), (Measure::By, 0.005, 0.05)],
+        "a command's threads sleep at lock operations, and at a share of its basic blocks" }
+    StallKill { "stall-kill" Random, Restart, &[(Measure::By, 0.2, 1.0)],
+        "one thread of a command is held at a lock operation, and then its node is killed" }
 }
 
 const BRANCH: KindInfo = KindInfo {
@@ -163,7 +167,12 @@ impl Kind {
 
     /// Whether the kind applies only to unmodified commands.
     pub fn is_of_commands(self) -> bool {
-        matches!(self, Self::Stop | Self::RollingRestart | Self::Operator)
+        matches!(self, Self::Stop | Self::RollingRestart | Self::Operator) || self.stalls_threads()
+    }
+
+    /// Whether it stops a command's threads between their system calls.
+    pub fn stalls_threads(self) -> bool {
+        matches!(self, Self::ThreadStall | Self::StallKill)
     }
 
     /// Whether it affects only messages.

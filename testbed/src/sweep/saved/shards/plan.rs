@@ -166,6 +166,7 @@ impl ShardedSweep {
             memory: plan.memory,
             require_sometimes: plan.require_sometimes,
             isolation: Vec::new(),
+            functions: None,
         })
     }
 

@@ -1,0 +1,244 @@
+//! Lets threads sleep at points in their code, so that others overtake them.
+//!
+//! A point is *armed* until a thread comes. That thread may stall, and the point then *rests* for a drawn time. So a hot
+//! point and a rare one get similar attention, and no hit needs to be counted.
+//!
+//! A race shows only if other threads get work done during a stall. So the rests grow with the number of *live* points,
+//! which are those that threads have reached. That keeps the stalled time near a fixed share, in a program of any size.
+//!
+//! Each draw is keyed by its point and the number of the visit. A point that is left out therefore shifts no other's.
+
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BinaryHeap};
+use std::future::poll_fn;
+use std::task::Poll;
+use std::time::Duration;
+
+use sim::code::{CodePlace, StallRule};
+use sim::rng::philox;
+
+use super::CodeWatch;
+use super::files::{CodeFile, CodeFiles, Point};
+use crate::clock::{Countdown, Deadline};
+use crate::kernel::Kernel;
+use crate::observer::Observation;
+use crate::thread::Thread;
+
+/// The share of time for which the rests of each [`Class`] aim. The many blocks would otherwise drown the few locks.
+const STALLED_SHARE: f64 = 0.2;
+/// The bound on the sum of all stalls, as a share of the rule's time. New points have had no rest yet, and need it.
+const STALLED_SHARE_MAX: f64 = 0.5;
+/// The shortest stall is the longest one, halved this often. Each halving is equally likely.
+const HALVINGS: u32 = 8;
+/// The mean length that results, as a share of the longest.
+const MEAN_LENGTH: f64 = 1.5 / HALVINGS as f64;
+/// A file has about this many blocks in one rule at most. Planting takes a few microseconds for each.
+const BLOCKS_MAX: usize = 10_000;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Class {
+    Lock,
+    Block,
+}
+
+struct PointState {
+    class: Class,
+    /// `None` while it rests.
+    armed_at: Option<u64>,
+    visits: u64,
+}
+
+/// A rule that is in force. Times are those of [`Kernel::now`].
+pub(super) struct StallWatch {
+    rule: StallRule,
+    key: u64,
+    /// A rule begins with the first thread that resumes under it.
+    began: Option<u64>,
+    /// How many of the machine's files it has seen.
+    seen: usize,
+    points: BTreeMap<Point, PointState>,
+    /// The end of each rest, the earliest first.
+    rests: BinaryHeap<Reverse<(u64, Point)>>,
+    /// The live points of each class, in the order of their first visits.
+    live: [Vec<Point>; 2],
+    stalled_nanos: u64,
+    holds_thread: bool,
+}
+
+/// The sleep of one thread.
+pub(crate) struct Stall {
+    rule: u32,
+    point: Point,
+    armed_at: u64,
+    /// `None` if it lasts as long as its rule.
+    until: Option<u64>,
+}
+
+impl CodeWatch {
+    pub(crate) fn begin_stalls(&mut self, id: u32, rule: StallRule, key: u64) {
+        let watch = StallWatch {
+            rule,
+            key,
+            began: None,
+            seen: 0,
+            points: BTreeMap::new(),
+            rests: BinaryHeap::new(),
+            live: Default::default(),
+            stalled_nanos: 0,
+            holds_thread: false,
+        };
+        self.stalls.insert(id, watch);
+    }
+
+    pub(crate) fn end_stalls(&mut self, id: u32) {
+        self.stalls.remove(&id);
+    }
+
+    /// Whether a thread stalls until the end of its rule.
+    pub(crate) fn holds_thread(&self) -> bool {
+        self.stalls.values().any(|watch| watch.holds_thread)
+    }
+
+    /// Tells all rules that a thread has come to a point. The first rule that stalls it decides.
+    pub(super) fn visit_stalls(&mut self, kernel: &Kernel, point: Point, now: u64) -> Option<Stall> {
+        let mut stall = None;
+        for (&id, watch) in self.stalls.iter_mut().filter(|(_, watch)| watch.wants(point)) {
+            if watch.is_new_lock(point) {
+                (kernel.observer)(Observation::LiveLock(&self.files.place(point)));
+            }
+            stall = stall.or(watch.visit(id, &self.files[point.file], point, now));
+        }
+        stall
+    }
+}
+
+impl StallWatch {
+    pub(super) fn wants(&self, point: Point) -> bool {
+        !self.holds_thread && self.points.get(&point).is_some_and(|state| state.armed_at.is_some())
+    }
+
+    fn is_new_lock(&self, point: Point) -> bool {
+        matches!(self.points[&point], PointState { class: Class::Lock, visits: 0, .. })
+    }
+
+    pub(super) fn request_points(&mut self, files: &mut CodeFiles, now: u64) {
+        let began = *self.began.get_or_insert(now);
+        if let StallRule::HoldLive(survey) = self.rule
+            && now - began >= survey.as_nanos() as u64
+        {
+            self.choose_live_lock(files);
+        }
+        for file in self.seen..files.len() {
+            for (address, class) in self.addresses_in(&files[file]) {
+                self.points
+                    .insert(Point { file, address }, PointState { class, armed_at: Some(began), visits: 0 });
+                files.request(Point { file, address });
+            }
+        }
+        self.seen = files.len();
+        while let Some(&Reverse((end, point))) = self.rests.peek().filter(|rest| rest.0.0 <= now) {
+            self.rests.pop();
+            self.points.get_mut(&point).expect("a resting point has a state").armed_at = Some(end);
+            files.request(point);
+        }
+    }
+
+    /// Ends the survey of [`StallRule::HoldLive`], unless no lock operation has run yet.
+    fn choose_live_lock(&mut self, files: &CodeFiles) {
+        let live = &self.live[Class::Lock as usize];
+        if let Some(index) = (self.key as usize).checked_rem(live.len()) {
+            self.rule = StallRule::Hold(files.place(live[index]));
+            self.points.clear();
+            self.seen = 0;
+        }
+    }
+
+    fn addresses_in(&self, file: &CodeFile) -> Vec<(u64, Class)> {
+        // A replay may name a file that has changed since.
+        let is_in_file = |it: &&CodePlace| it.file == file.path && file.binary.places().contains(it.address);
+        let listed = |places: &[CodePlace]| {
+            places.iter().filter(is_in_file).map(|place| (place.address, Class::Block)).collect()
+        };
+        match &self.rule {
+            _ if file.is_runtime_library() => Vec::new(),
+            StallRule::Drawn { blocks, .. } => self.drawn_addresses(file, *blocks),
+            StallRule::HoldLive(_) => self.drawn_addresses(file, 0.0),
+            StallRule::Listed { places, .. } => listed(places),
+            StallRule::Hold(place) => listed(std::slice::from_ref(place)),
+            _ => unreachable!("each rule for stalls has its places"),
+        }
+    }
+
+    /// All lock operations, and a share of the blocks.
+    fn drawn_addresses(&self, file: &CodeFile, share: f64) -> Vec<(u64, Class)> {
+        let places = file.binary.places();
+        let share = share.min(BLOCKS_MAX as f64 / places.blocks.len() as f64);
+        let key = self.key_of(file);
+        let blocks = places.blocks.iter().filter(|address| unit(philox(key, **address, 0)[0]) < share);
+        let locks = places.locks.iter().map(|address| (*address, Class::Lock));
+        locks.chain(blocks.map(|address| (*address, Class::Block))).collect()
+    }
+
+    fn key_of(&self, file: &CodeFile) -> u64 {
+        file.path.bytes().fold(self.key, |key, byte| key.rotate_left(7) ^ u64::from(byte))
+    }
+
+    fn visit(&mut self, rule: u32, file: &CodeFile, point: Point, now: u64) -> Option<Stall> {
+        let state = self.points.get_mut(&point)?;
+        let armed_at = state.armed_at.take()?;
+        state.visits += 1;
+        let PointState { class, visits, .. } = *state;
+        if visits == 1 {
+            self.live[class as usize].push(point);
+        }
+        let longest = match self.rule {
+            StallRule::Drawn { longest, .. } | StallRule::Listed { longest, .. } => longest.as_nanos() as f64,
+            StallRule::Hold(_) => {
+                self.holds_thread = true;
+                return Some(Stall { rule, point, armed_at, until: None });
+            }
+            _ => return None,
+        };
+        let [halvings, fraction, rest, _] = philox(self.key_of(file), point.address, visits);
+        let length = (longest * (1.0 + unit(fraction)) / 2.0) as u64 >> (halvings % HALVINGS);
+        let mean_rest = self.live[class as usize].len() as f64 * longest * MEAN_LENGTH / STALLED_SHARE;
+        self.rests.push(Reverse((now + length + (2.0 * unit(rest) * mean_rest) as u64, point)));
+        // The first stall may have any length.
+        let allowance = longest + (now - self.began?) as f64 * STALLED_SHARE_MAX;
+        if (self.stalled_nanos + length) as f64 > allowance {
+            return None;
+        }
+        self.stalled_nanos += length;
+        Some(Stall { rule, point, armed_at, until: Some(now + length) })
+    }
+}
+
+/// A draw as a number from 0 to 1.
+fn unit(draw: u32) -> f64 {
+    f64::from(draw) / 2_f64.powi(32)
+}
+
+impl Stall {
+    /// Waits until the stall or its rule ends. Signals wait too, as they would for a thread that has lost its core.
+    pub(crate) async fn sleep(&self, kernel: &Kernel, thread: &Thread) {
+        let site = kernel.code.borrow().files.site(self.point);
+        kernel.node.note(&[thread.id as u64, self.point.address], || {
+            format!("[pid {}] stalls at {}", thread.id, site.place())
+        });
+        (kernel.observer)(Observation::StallBegins {
+            thread: thread.id,
+            site: &site,
+            armed_for: Duration::from_nanos(kernel.now() - self.armed_at),
+            is_held: self.until.is_none(),
+        });
+        let mut countdown = Countdown::default();
+        poll_fn(|context| {
+            let is_over =
+                self.until.is_some_and(|end| countdown.is_over(kernel, Deadline::Monotonic(end), context));
+            let has_rule = kernel.code.borrow().stalls.contains_key(&self.rule);
+            if is_over || !has_rule { Poll::Ready(()) } else { Poll::Pending }
+        })
+        .await;
+        (kernel.observer)(Observation::StallEnds { thread: thread.id });
+    }
+}

@@ -1,0 +1,97 @@
+//! Places in the machine code of unmodified programs, and the things that happen there.
+//!
+//! These are plain values, so that a spec can carry them on any platform. The crate `seedbed-process` acts on them.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+/// An instruction of a program or a shared library.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct CodePlace {
+    /// The file's path, as guests see it.
+    pub file: String,
+    /// The address in that file, as `objdump` and `addr2line` use it.
+    pub address: u64,
+}
+
+impl CodePlace {
+    /// The place with this address in a file.
+    pub fn new(file: impl Into<String>, address: u64) -> Self {
+        Self { file: file.into(), address }
+    }
+}
+
+impl fmt::Display for CodePlace {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}+{:#x}", self.file.rsplit('/').next().unwrap_or_default(), self.address)
+    }
+}
+
+/// Where and how long the threads of a machine stall.
+#[derive(Clone, Debug, PartialEq)]
+#[non_exhaustive]
+pub enum StallRule {
+    /// Threads stall again and again, at lock operations and at some basic blocks.
+    Drawn {
+        /// The share of the blocks, 0 to 1.
+        blocks: f64,
+        /// The longest stall.
+        longest: Duration,
+    },
+    /// Threads stall again and again, at these places only.
+    Listed {
+        /// The places.
+        places: Vec<CodePlace>,
+        /// The longest stall.
+        longest: Duration,
+    },
+    /// The first thread that comes to this place stays there until the rule ends.
+    Hold(CodePlace),
+    /// Like [`Hold`](Self::Hold), at one of the lock operations that run within this time.
+    HoldLive(Duration),
+}
+
+/// A loop in which a thread waits for another one, without a system call.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct BusyLoop {
+    /// An instruction of the loop. Other threads get to run there.
+    pub place: CodePlace,
+    /// The name of its function, for people.
+    pub function: String,
+    /// The time on a machine's monotonic clock from which they do.
+    pub from: Duration,
+}
+
+impl BusyLoop {
+    /// A loop with these fields.
+    pub fn new(place: CodePlace, function: String, from: Duration) -> Self {
+        Self { place, function, from }
+    }
+}
+
+/// The functions that no run has reached so far. Clones share them, also between threads.
+#[derive(Clone, Debug, Default)]
+pub struct FunctionCoverage(Arc<Mutex<BTreeMap<String, FileCoverage>>>);
+
+impl FunctionCoverage {
+    /// The coverage of each file, by its path as guests see it.
+    pub fn files(&self) -> MutexGuard<'_, BTreeMap<String, FileCoverage>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+/// The coverage of one program or library.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct FileCoverage {
+    /// The number of its functions.
+    pub functions: usize,
+    /// The functions that never ran, by their addresses. A stripped file has no names for most.
+    pub unreached: BTreeMap<u64, Option<String>>,
+}

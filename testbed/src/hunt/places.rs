@@ -1,0 +1,81 @@
+//! The trials that hold a thread at one live place after another, and then kill its node.
+//!
+//! Such a kill finds a node in a state that lasts only microseconds otherwise. An example is an index that one thread has
+//! advanced and another saves, before the entry is applied (etcd's issue 13766).
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use contract::Time;
+use rand::seq::IndexedRandom;
+use rand_chacha::ChaCha8Rng;
+use sim::code::CodePlace;
+
+use crate::plan::{Action, Draw, Kind, Measure, PlannedFault, Settings, Target, Targets, Trigger};
+use crate::plan::{is_of_swarm, nano, swarm_name};
+use crate::planning::CORES_FOR_STALLS;
+use crate::scenario::fault::SwarmSpec;
+use crate::spec::{Exposure, RunSpec, StallPlaces};
+
+/// One trial in this many tries places.
+const EVERY: u64 = 4;
+/// A trial tries this many places, each in its own part of the load.
+const PLACES_PER_TRIAL: u32 = 4;
+const DOWNTIME: Duration = Duration::from_millis(100);
+
+/// The lock operations that trials have reached, in the order of their turns.
+#[derive(Default)]
+pub(super) struct LivePlaces {
+    queue: Vec<CodePlace>,
+    known: BTreeSet<CodePlace>,
+    /// The index of the place with which the current round begins.
+    turn: usize,
+}
+
+/// Whether the trial at this position of its round tries places. The swarm must allow both a stall and a kill.
+pub(super) fn is_due(swarm: &SwarmSpec, position: u64) -> bool {
+    let has = |kind| swarm.kinds.contains(&kind);
+    let is_allowed = has(Kind::StallKill) || has(Kind::ThreadStall) && has(Kind::Kill);
+    is_allowed && swarm.on.max().0 > 0.0 && position % EVERY == EVERY - 1
+}
+
+impl LivePlaces {
+    /// Ends a round that had this many trials, and has reached these places.
+    pub(super) fn learn(&mut self, trials: u64, reached: impl IntoIterator<Item = CodePlace>) {
+        self.turn = self.index(trials / EVERY, 0).unwrap_or(0);
+        self.queue.extend(reached.into_iter().filter(|place| self.known.insert(place.clone())));
+    }
+
+    fn index(&self, trial: u64, part: u32) -> Option<usize> {
+        (self.turn + trial as usize * PLACES_PER_TRIAL as usize + part as usize).checked_rem(self.queue.len())
+    }
+
+    /// Replaces a spec's swarm. `position` is that of the trial in its round.
+    pub(super) fn trial(&self, mut spec: RunSpec, position: u64, rng: &mut ChaCha8Rng) -> RunSpec {
+        spec.schedule.retain(|entry| !entry.fault().is_some_and(is_of_swarm));
+        spec.settings.guest_cores.get_or_insert(CORES_FOR_STALLS);
+        let nodes = Exposure::of(&spec).candidates(&swarm_name(Kind::StallKill), Kind::StallKill);
+        let period = spec.quiet_from.since(Time::ZERO) / (PLACES_PER_TRIAL + 1);
+        for part in 0..PLACES_PER_TRIAL {
+            let Some(&node) = nodes.choose(rng) else { break };
+            // No scenario can give a fault a name with a space.
+            let name = format!("place {}", part + 1);
+            // Until a place is known, the fault looks for one itself, and so reveals others.
+            if let Some(index) = self.index(position / EVERY, part) {
+                spec.set_stall_places(&name, StallPlaces::Held(self.queue[index].clone()));
+            }
+            let hold = Kind::StallKill.usual()[&Measure::By].draw(rng).min(period.as_secs_f64() / 2.0);
+            let action = Action {
+                kind: Kind::StallKill,
+                aim: Targets::Nodes(vec![Target::Node(node)]),
+                measures: [(Measure::By, Draw::Fixed(nano(hold)))].into(),
+                settings: Settings::new(),
+                lasts: Some(Draw::Fixed(DOWNTIME.min(period / 4))),
+            };
+            let trigger = Trigger::At(Time::ZERO + period * (part + 1));
+            spec.schedule.push(PlannedFault { id: 0, name, trigger, action }.into());
+        }
+        spec.renumber_schedule();
+        spec
+    }
+}
