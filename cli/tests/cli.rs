@@ -35,6 +35,8 @@ mod pages;
 mod pipeline;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod postgres;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod races;
 #[cfg(target_os = "linux")]
 mod real;
 mod refresh;

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct CodePlace {
-    /// The file's path, as guests see it.
+    /// The file's path on its machine. `{here}` stands for the scenario's folder.
     pub file: String,
     /// The address in that file, as `objdump` and `addr2line` use it.
     pub address: u64,
@@ -80,7 +80,7 @@ impl BusyLoop {
 pub struct FunctionCoverage(Arc<Mutex<BTreeMap<String, FileCoverage>>>);
 
 impl FunctionCoverage {
-    /// The coverage of each file, by its path as guests see it.
+    /// The coverage of each file, by its [path](CodePlace::file).
     pub fn files(&self) -> MutexGuard<'_, BTreeMap<String, FileCoverage>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -92,6 +92,23 @@ impl FunctionCoverage {
 pub struct FileCoverage {
     /// The number of its functions.
     pub functions: usize,
-    /// The functions that never ran, by their addresses. A stripped file has no names for most.
-    pub unreached: BTreeMap<u64, Option<String>>,
+    /// The functions that never ran, by their addresses.
+    pub unreached: BTreeMap<u64, UnreachedFunction>,
+}
+
+/// A function that never ran.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct UnreachedFunction {
+    /// A stripped file has no names for most.
+    pub name: Option<String>,
+    /// The size of its code.
+    pub bytes: u64,
+}
+
+impl UnreachedFunction {
+    /// A function with these fields.
+    pub fn new(name: Option<String>, bytes: u64) -> Self {
+        Self { name, bytes }
+    }
 }

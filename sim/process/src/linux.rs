@@ -294,6 +294,8 @@ impl Linux {
             if threads.is_empty() {
                 continue;
             }
+            // A debugger must not find our breakpoints in the code.
+            process.space().borrow_mut().release(&threads[0].tracee, 0..u64::MAX);
             let path = path(&process.state.borrow().program.name().to_string_lossy(), process.id);
             let threads = Vec::from_iter(threads.iter().map(|thread| (thread.id, &*thread.tracee)));
             core_file::write(&fs::File::create(path)?, &threads)?;

@@ -151,7 +151,7 @@ impl Thread {
                     continue;
                 }
             };
-            // Only another thread can end a wait in a loop.
+            // Only another thread can end a wait in a loop. But ordinary code may pass the place of a busy loop too.
             let has_peers = kernel.threads.borrow().len() > 1;
             match stop {
                 Stop::Call { .. } if kernel.busy.borrow().is_exceeded() => {
@@ -165,7 +165,7 @@ impl Thread {
                 // A fault is fatal unless a handler can run at once.
                 Stop::Fault(signal) if self.can_handle(signal) => fault = signal,
                 Stop::Fault(signal) => return Some(Exit::Signal(signal)),
-                Stop::Spin(_) if waited < SPIN_MAX && has_peers => {
+                Stop::Spin(_) if waited < SPIN_MAX && (has_peers || !spins) => {
                     let pause = (waited / 2).clamp(SPIN_PAUSE_MIN, SPIN_PAUSE_MAX);
                     parked = waited + pause;
                     program::time::sleep(pause).await;

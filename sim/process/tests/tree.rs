@@ -83,3 +83,31 @@ fn changed_file_of_the_machine_keeps_its_content() {
     let run = lab.run("open('/etc/hostname', 'a').write('more')\nprint(open('/etc/hostname').read())");
     assert_eq!(run.lines, ["n1", "more"]);
 }
+
+#[test]
+fn power_loss_may_undo_a_punched_hole_until_it_is_synced() {
+    // The mode is `FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE`.
+    const PUNCH: &str = "
+from ctypes import CDLL, c_long
+f = os.open('f', os.O_RDWR | os.O_CREAT); os.write(f, b'x' * 512); os.sync()
+assert CDLL(None).fallocate(f, 3, c_long(0), c_long(512)) == 0";
+    const READER: &str = "print(set(open('f', 'rb').read()))";
+    let outcomes = |writer: &str| {
+        BTreeSet::from_iter((0..12).map_while(|seed| after_restart(seed, true, writer, READER)))
+    };
+    if Lab::new(0).is_some() {
+        assert_eq!(Vec::from_iter(outcomes(PUNCH)), ["{0}", "{120}"]);
+        assert_eq!(Vec::from_iter(outcomes(&format!("{PUNCH}\nos.fsync(f)"))), ["{0}"]);
+    }
+}
+
+#[test]
+fn time_of_a_write_stays_even_if_a_power_loss_takes_the_write() {
+    const WRITER: &str =
+        "open('f', 'w').write('old'); os.utime('f', (5, 5)); os.sync(); open('f', 'r+').write('new')";
+    const READER: &str = "print(open('f').read(), os.stat('f').st_mtime > 5)";
+    let outcomes = BTreeSet::from_iter((0..12).map_while(|seed| after_restart(seed, true, WRITER, READER)));
+    if Lab::new(0).is_some() {
+        assert_eq!(Vec::from_iter(outcomes), ["new True", "old True"]);
+    }
+}

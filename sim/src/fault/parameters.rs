@@ -105,11 +105,11 @@ macro_rules! parameters {
 parameters! {
     /// A quantity that some faults have.
     Measure {
-        /// The share of messages, requests, sectors or visits affected.
+        /// The share of messages, requests, sectors, visits or basic blocks affected.
         Share "share",
         /// The slowdown, as a multiple of normal time.
         Factor "factor",
-        /// The added delay, or the clock jump's size.
+        /// The added delay, the clock jump's size, or the longest stall.
         By "by",
         /// Clock drift in parts per million; negative is slower.
         Drift "drift",

@@ -79,3 +79,25 @@ impl LivePlaces {
         spec
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_place_gets_its_turn_before_any_gets_a_second() {
+        let places =
+            |addresses: std::ops::Range<u64>| addresses.map(|address| CodePlace::new("server", address));
+        let round = |live: &LivePlaces| {
+            let turns = (0..2)
+                .flat_map(|trial| (0..PLACES_PER_TRIAL).filter_map(move |part| live.index(trial, part)));
+            Vec::from_iter(turns.map(|index| live.queue[index].address))
+        };
+        let mut live = LivePlaces::default();
+        assert_eq!(round(&live), [0; 0]);
+        live.learn(2 * EVERY, places(0..10));
+        assert_eq!(round(&live), [0, 1, 2, 3, 4, 5, 6, 7]);
+        live.learn(2 * EVERY, places(5..13));
+        assert_eq!(round(&live), [8, 9, 10, 11, 12, 0, 1, 2]);
+    }
+}

@@ -56,7 +56,11 @@ impl SpecGenerator {
             let base = if rng.random_bool(0.5) { &self.original } else { &spec };
             let struck = if rng.random_bool(0.5) { &self.struck } else { &since };
             let most = if struck.is_empty() { 0 } else { spec.schedule.len().min(FAULTS) };
-            small(base, struck, most, rng)
+            let mut small = small(base, struck, most, rng);
+            // Shrinking adds both, and the faults of the best spec need them in the original one too.
+            small.fault_details.extend(spec.fault_details.clone());
+            small.busy_loops.clone_from(&spec.busy_loops);
+            small
         })
     }
 }

@@ -37,7 +37,9 @@ def write(database: sqlite3.Connection, writer: int) -> None:
                 database.execute("pragma wal_checkpoint").fetchall()
             else:
                 [[rows]] = database.execute(f"select count(*) from {table} where writer = ?", [writer])
-                print(f"lost a commit: {rows} of {committed[table]} rows" if rows != committed[table] else "counted")
+                if rows != committed[table]:
+                    print(f"lost a commit: {rows} of {committed[table]} rows")
+                print("counted")
         except sqlite3.OperationalError as error:
             # The other writer may hold the lock for longer than the timeout.
             if "locked" not in str(error):

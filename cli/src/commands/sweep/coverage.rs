@@ -1,5 +1,7 @@
 //! `sweep --coverage`: the functions of commands that never ran.
 
+use std::cmp::Reverse;
+
 use serde_json::{Value, json};
 use testbed::sweep::{FileCoverage, FunctionCoverage, Work};
 
@@ -24,7 +26,7 @@ pub(super) fn text(work: &Work, verbose: bool) -> String {
     let files = functions.files();
     let mut files = Vec::from_iter(files.iter());
     // The system under test usually runs far more code than the shells and the libraries around it.
-    files.sort_by_key(|(_, file)| std::cmp::Reverse(reached(file)));
+    files.sort_by_key(|(_, file)| Reverse(reached(file)));
     let shown = if verbose { files.len() } else { FILES_MAX };
     let mut text =
         String::from_iter(files.iter().take(shown).map(|(path, file)| of_file(path, file, verbose)));
@@ -46,10 +48,10 @@ fn of_file(path: &str, file: &FileCoverage, verbose: bool) -> String {
     let mut text =
         format!("{path}: {} of {} ran\n", count(reached(file)), counted(file.functions as u64, "function"));
     let mut unreached = Vec::from_iter(&file.unreached);
-    unreached.sort_by_key(|(_, name)| (name.is_none(), *name));
+    unreached.sort_by_key(|(_, function)| (function.name.is_none(), Reverse(function.bytes)));
     let shown = if verbose { unreached.len() } else { FUNCTIONS_MAX };
-    for (address, name) in unreached.iter().take(shown) {
-        let name = name.as_deref().map_or_else(|| format!("the function at {address:#x}"), one_line);
+    for (address, function) in unreached.iter().take(shown) {
+        let name = function.name.as_deref().map_or_else(|| format!("the function at {address:#x}"), one_line);
         text += &format!("  never ran: {name}\n");
     }
     if unreached.len() > shown {
@@ -60,8 +62,10 @@ fn of_file(path: &str, file: &FileCoverage, verbose: bool) -> String {
 
 pub(super) fn document(functions: &FunctionCoverage) -> Value {
     let of_file = |(path, file): (&String, &FileCoverage)| {
-        let unreached =
-            file.unreached.iter().map(|(address, name)| json!({ "address": address, "name": name }));
+        let unreached = file
+            .unreached
+            .iter()
+            .map(|(address, it)| json!({ "address": address, "name": it.name, "bytes": it.bytes }));
         json!({ "file": path, "functions": file.functions, "never_ran": Vec::from_iter(unreached) })
     };
     functions.files().iter().map(of_file).collect()

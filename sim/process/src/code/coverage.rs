@@ -1,11 +1,17 @@
 //! Notes which functions run. A machine watches only those that no earlier run has reached.
 
 use std::collections::BTreeSet;
+use std::ops::Range;
 
-use sim::code::{FileCoverage, FunctionCoverage};
+use sim::code::{FileCoverage, FunctionCoverage, UnreachedFunction};
 
 use super::CodeWatch;
 use super::files::{CodeFile, CodeFiles, Point};
+
+/// The namespaces of the standard libraries of C++ and Rust, with the crates that Rust's needs for backtraces. They are
+/// linked into a program, but no workload could reach most of them.
+const STANDARD_NAMESPACES: &str =
+    "std __gnu_cxx core alloc hashbrown addr2line adler2 gimli miniz_oxide object rustc_demangle __rustc";
 
 pub(super) struct CoverageWatch {
     shared: FunctionCoverage,
@@ -58,8 +64,38 @@ impl CoverageWatch {
 fn nothing_reached(file: &CodeFile) -> FileCoverage {
     let mut coverage = FileCoverage::default();
     for function in file.binary.functions.iter().filter(|function| !function.is_of_runtime) {
-        coverage.unreached.insert(function.addresses.start, function.name());
+        let Range { start, end } = function.addresses;
+        let name = function.name();
+        if !name.as_deref().is_some_and(is_standard) {
+            coverage.unreached.insert(start, UnreachedFunction::new(name, end - start));
+        }
     }
     coverage.functions = coverage.unreached.len();
     coverage
+}
+
+fn is_standard(name: &str) -> bool {
+    let without_parameters = name.split('(').next().unwrap_or(name);
+    let Some((head, _)) = without_parameters.split_once("::") else { return false };
+    // The namespace may follow the `<` of a trait's method, or the result type of a template.
+    let namespace = head.rsplit(['<', '&', ' ']).next().unwrap_or(head);
+    STANDARD_NAMESPACES.split(' ').any(|known| known == namespace)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::is_standard;
+
+    #[test]
+    fn only_functions_of_standard_libraries_are_left_out() {
+        for name in
+            ["core::fmt::write", "<&std::fs::File as std::io::Read>::read", "void std::swap<int>(int&, int&)"]
+        {
+            assert!(is_standard(name), "{name}");
+        }
+        for name in ["main", "store::put", "<store::Key as core::fmt::Debug>::fmt", "put(std::string const&)"]
+        {
+            assert!(!is_standard(name), "{name}");
+        }
+    }
 }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use sim::code::CodePlace;
 
 use crate::binary::{Binary, CodeSite};
+use crate::files::HERE;
 use crate::kernel::Kernel;
 use crate::trace::Region;
 
@@ -35,7 +36,7 @@ pub(super) struct Point {
 }
 
 pub(super) struct CodeFile {
-    /// As guests see it.
+    /// See [`CodePlace::file`].
     pub(super) path: String,
     pub(super) binary: Arc<Binary>,
     /// The addresses of all requests so far. Each mapping knows how many of them it has seen.
@@ -93,7 +94,7 @@ impl Index<usize> for CodeFiles {
     }
 }
 
-/// The file of a region, with its path as guests see it. It lies on the simulated disk or on the host.
+/// The file of a region, with its path. It lies on the simulated disk or on the host.
 fn open(kernel: &Kernel, region: &Region) -> Option<(String, Arc<Binary>)> {
     if let Some(mapped) = kernel.mappings.mirrored_by(region) {
         let binary = Binary::read(mapped.mirror.memory.try_clone().ok()?);
@@ -103,5 +104,6 @@ fn open(kernel: &Kernel, region: &Region) -> Option<(String, Arc<Binary>)> {
         return None;
     }
     let path = kernel.files.base.disguise(Path::new(&region.name));
+    let path = path.strip_prefix(HERE).map_or_else(|_| path.clone(), |rest| Path::new("{here}").join(rest));
     Some((path.display().to_string(), Binary::of_host(&region.name).ok()?))
 }

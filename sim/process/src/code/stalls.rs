@@ -25,14 +25,14 @@ use crate::observer::Observation;
 use crate::thread::Thread;
 
 /// The share of time for which the rests of each [`Class`] aim. The many blocks would otherwise drown the few locks.
-const STALLED_SHARE: f64 = 0.2;
+const STALLED_SHARE: f64 = 0.3;
 /// The bound on the sum of all stalls, as a share of the rule's time. New points have had no rest yet, and need it.
-const STALLED_SHARE_MAX: f64 = 0.5;
+const STALLED_SHARE_MAX: f64 = 0.6;
 /// The shortest stall is the longest one, halved this often. Each halving is equally likely.
 const HALVINGS: u32 = 8;
 /// The mean length that results, as a share of the longest.
 const MEAN_LENGTH: f64 = 1.5 / HALVINGS as f64;
-/// A file has about this many blocks in one rule at most. Planting takes a few microseconds for each.
+/// In a larger file, a rule's share counts of this many blocks. Planting takes a few microseconds for each.
 const BLOCKS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -172,7 +172,7 @@ impl StallWatch {
     /// All lock operations, and a share of the blocks.
     fn drawn_addresses(&self, file: &CodeFile, share: f64) -> Vec<(u64, Class)> {
         let places = file.binary.places();
-        let share = share.min(BLOCKS_MAX as f64 / places.blocks.len() as f64);
+        let share = share * (BLOCKS_MAX as f64 / places.blocks.len() as f64).min(1.0);
         let key = self.key_of(file);
         let blocks = places.blocks.iter().filter(|address| unit(philox(key, **address, 0)[0]) < share);
         let locks = places.locks.iter().map(|address| (*address, Class::Lock));
