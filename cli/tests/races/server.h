@@ -13,12 +13,17 @@ enum Method { GET, PUT, APPEND };
 enum { KEYS = 256, TEXT_MAX = 4096 };
 
 static bool is_fixed;
+static int listener;
 
 // Writes the value that a GET has read into `answer`. A missing key leaves it empty.
 static void handle(enum Method method, int key, const char *body, char *answer);
 
-static void *serve(void *argument) {
-    int connection = (int)(long)argument;
+// Takes one connection, and starts the thread for the next.
+static void *serve(void *unused) {
+    int connection = accept(listener, NULL, NULL);
+    pthread_t next;
+    pthread_create(&next, NULL, serve, NULL);
+    pthread_detach(next);
     FILE *input = fdopen(connection, "r");
     char line[TEXT_MAX], verb[16], path[128], body[TEXT_MAX];
     while (fgets(line, sizeof line, input) && sscanf(line, "%15s %127s", verb, path) == 2) {
@@ -35,7 +40,7 @@ static void *serve(void *argument) {
         dprintf(connection, "HTTP/1.1 %s\r\nContent-Length: %zu\r\n\r\n%s", status, strlen(answer), answer);
     }
     fclose(input);
-    return NULL;
+    return unused;
 }
 
 int main(int count, char **words) {
@@ -45,11 +50,8 @@ int main(int count, char **words) {
     memset(&address, 0, sizeof address);
     address.sin_family = AF_INET;
     address.sin_port = htons(8080);
-    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    listener = socket(AF_INET, SOCK_STREAM, 0);
     if (bind(listener, (struct sockaddr *)&address, sizeof address) || listen(listener, 16)) return 1;
-    while (true) {
-        pthread_t thread;
-        pthread_create(&thread, NULL, serve, (void *)(long)accept(listener, NULL, NULL));
-        pthread_detach(thread);
-    }
+    serve(NULL);
+    pthread_exit(NULL);
 }

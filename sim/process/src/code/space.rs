@@ -1,6 +1,7 @@
 //! The code and the breakpoints in the memory of one process.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::ops::Range;
 
 use nix::libc;
@@ -95,8 +96,8 @@ impl AddressSpace {
     }
 
     pub(super) fn plant(&mut self, tracee: &Tracee, address: u64) -> nix::Result<()> {
-        if !self.breakpoints.contains_key(&address) {
-            self.breakpoints.insert(address, tracee.replace_code(address, INT3)?);
+        if let Entry::Vacant(free) = self.breakpoints.entry(address) {
+            free.insert(tracee.replace_code(address, INT3)?);
         }
         Ok(())
     }
