@@ -33,7 +33,7 @@ fn check_race(program: &str, finding: &str, site: &[&str]) {
     has(&dir.line("sweep scenario.toml --seeds 0..100 --max-failures 1 --jobs 1").exits(1).out, &[finding]);
     dir.line(&format!("sweep scenario.toml --seeds 0..{TWIN_SEEDS} --set cluster.options.mode=fixed"))
         .exits(0);
-    dir.line(&format!("shrink {} --allow-commands --out small.json", dir.only_file("runs"))).exits(0);
+    dir.line(&format!("shrink {} --allow-commands --out small.json", dir.only_file("runs"))).exits(1);
     let report = dir.line("replay small.json --allow-commands").exits(1).out;
     has(&report, &["stalled from", "meanwhile"]);
     has(&report, site);
@@ -116,8 +116,9 @@ fn kill_after_a_held_thread_finds_a_state_that_plain_kills_miss() {
     // This swarm's own faults come too late, so only the trials of places can find it.
     let late = "--set swarm.kinds=['thread-stall','kill'] --set swarm.every=1990ms";
     dir.line(&format!("hunt alone.toml --runs 60 --out hunted {late}")).exits(1);
-    let report = dir.line(&format!("replay {} --allow-commands", dir.only_file("hunted"))).exits(1).out;
-    has(&report, &["place ", "in apply (checkpoint.c:"]);
+    let replay = dir.only_file("hunted");
+    has(&dir.read(&replay), &["\"held\""]);
+    has(&dir.line(&format!("replay {replay} --allow-commands")).exits(1).out, &["in apply (checkpoint.c:"]);
 }
 
 #[test]

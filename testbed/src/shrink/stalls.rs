@@ -18,6 +18,8 @@ const GROUPS_MAX: usize = 32;
 const GROWTH: usize = 4;
 /// More stalls than this would be harder to read than the fault that draws them.
 const PINNED_MAX: usize = 16;
+/// At most this many successive stalls are joined into one.
+const CHAIN_MAX: usize = 4;
 /// A race that shows in only a few runs may need several timings.
 const TIMINGS: usize = 3;
 
@@ -66,9 +68,11 @@ impl ShrinkSearch<'_> {
         }
         let stalls = &self.best.stalls;
         let latest = |count| stalls.windows(count).rev().take(GROUPS_MAX);
-        let all = (stalls.len() <= PINNED_MAX).then_some(&stalls[..]);
-        let specs =
-            Vec::from_iter(latest(1).chain(latest(2)).chain(all).map(|kept| pinned(&self.best, kept)));
+        let mut choices = Vec::from_iter(latest(1).map(<[_]>::to_vec));
+        choices.extend((2..=CHAIN_MAX).flat_map(latest).filter_map(joined).map(|stall| vec![stall]));
+        choices.extend(latest(2).map(<[_]>::to_vec));
+        choices.extend((stalls.len() <= PINNED_MAX).then(|| stalls.clone()));
+        let specs = Vec::from_iter(choices.iter().map(|kept| pinned(&self.best, kept)));
         self.first(specs).is_some()
     }
 }
@@ -90,6 +94,13 @@ fn at_places(spec: &RunSpec, places: &[CodePlace]) -> RunSpec {
         narrow.set_stall_places(origin(&fault.name), StallPlaces::Among(places.to_vec()));
     }
     narrow
+}
+
+/// One long stall in place of successive ones at one place. Together those may have kept a thread away for long enough.
+fn joined(chain: &[ThreadStall]) -> Option<ThreadStall> {
+    let mut long = chain.first()?.clone();
+    long.until = chain.iter().map(|stall| stall.until).max()?;
+    chain.iter().all(|stall| stall.node == long.node && stall.place == long.place).then_some(long)
 }
 
 /// Replaces the faults that draw stalls with one for each of these stalls.
