@@ -36,12 +36,16 @@ impl Countdown {
             Deadline::Monotonic(time) => time,
             Deadline::Wall(time) => kernel.now() + time.saturating_sub(kernel.wall()),
         };
-        if due <= kernel.now() {
-            return true;
-        }
         self.0.take_if(|(known, _)| *known != due);
-        let (_, sleep) = self.0.get_or_insert_with(|| (due, kernel.sleep_until(due)));
-        Pin::new(sleep).poll(context).is_ready()
+        while kernel.now() < due {
+            let (_, sleep) = self.0.get_or_insert_with(|| (due, kernel.sleep_until(due)));
+            if Pin::new(sleep).poll(context).is_pending() {
+                return false;
+            }
+            // A sleep ends too early if the clock has slowed meanwhile. The rest then needs a new one.
+            self.0 = None;
+        }
+        true
     }
 }
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use seedbed_process::Exit;
-use sim::fault::{ClockJump, Fault};
+use sim::fault::{ClockDrift, ClockJump, Fault};
 
 use crate::lab::{Lab, N1, N2};
 
@@ -96,6 +96,25 @@ wait('monotonic', time.CLOCK_MONOTONIC)";
         lab.run_for(60 * SECOND);
         assert_eq!(waiter.borrow().lines, expected);
     }
+}
+
+#[test]
+fn sleep_and_timer_last_their_time_on_a_clock_that_slows_meanwhile() {
+    // A timer that is woken too early could look again for ever, so it starts only after a right sleep.
+    const SCRIPT: &str = "
+import signal, time
+def check(wait): start = time.monotonic(); wait(); assert time.monotonic() - start >= 10; print('in time')
+check(lambda: time.sleep(10))
+signal.signal(signal.SIGALRM, lambda *_: None)
+check(lambda: (signal.alarm(10), signal.pause()))";
+    let Some(lab) = Lab::new(1) else { return };
+    let waiter = lab.start(N1, SCRIPT);
+    for ppm in [-500, -1000] {
+        lab.run_for(5 * SECOND);
+        let _ = lab.world.inject(&Fault::ClockDrift(ClockDrift { node: N1, ppm }));
+        lab.run_for(6 * SECOND);
+    }
+    assert_eq!(waiter.borrow().lines, ["in time", "in time"]);
 }
 
 #[test]
