@@ -44,7 +44,7 @@ def write(database: sqlite3.Connection, writer: int) -> None:
             # The other writer may hold the lock for longer than the timeout.
             if "locked" not in str(error):
                 raise
-        time.sleep(random.uniform(0, 0.002))
+        time.sleep(random.uniform(0, 0.004))
 
 
 connection = sqlite3.connect("store.db", isolation_level=None)

@@ -9,7 +9,7 @@
 //! Each draw is keyed by its point and the number of the visit. A point that is left out therefore shifts no other's.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
@@ -24,10 +24,10 @@ use crate::kernel::Kernel;
 use crate::observer::Observation;
 use crate::thread::Thread;
 
-/// The share of time for which the rests of each [`Class`] aim. The many blocks would otherwise drown the few locks.
-const STALLED_SHARE: f64 = 0.3;
-/// The bound on the sum of all stalls, as a share of the rule's time. New points have had no rest yet, and need it.
+/// The bound on the sum of all stalls, as a share of one thread's time. New points have had no rest yet, and need it.
 const STALLED_SHARE_MAX: f64 = 0.6;
+/// The shares of time count for this many threads at most. A stalled thread may hold a lock that all others need.
+const THREADS_MAX: usize = 2;
 /// The shortest stall is the longest one, halved this often. Each halving is equally likely.
 const HALVINGS: u32 = 8;
 /// The mean length that results, as a share of the longest.
@@ -39,6 +39,16 @@ const BLOCKS_MAX: usize = 10_000;
 enum Class {
     Lock,
     Block,
+}
+
+impl Class {
+    /// The share of one thread's time for which its rests aim. The many blocks would otherwise drown the few locks.
+    fn stalled_share(self) -> f64 {
+        match self {
+            Self::Lock => 0.12,
+            Self::Block => 0.38,
+        }
+    }
 }
 
 struct PointState {
@@ -61,6 +71,8 @@ pub(super) struct StallWatch {
     rests: BinaryHeap<Reverse<(u64, Point)>>,
     /// The live points of each class, in the order of their first visits.
     live: [Vec<Point>; 2],
+    /// The threads that have come to a point.
+    threads: BTreeSet<i32>,
     stalled_nanos: u64,
     holds_thread: bool,
 }
@@ -84,6 +96,7 @@ impl CodeWatch {
             points: BTreeMap::new(),
             rests: BinaryHeap::new(),
             live: Default::default(),
+            threads: BTreeSet::new(),
             stalled_nanos: 0,
             holds_thread: false,
         };
@@ -100,12 +113,15 @@ impl CodeWatch {
     }
 
     /// Tells all rules that a thread has come to a point. The first rule that stalls it decides.
-    pub(super) fn visit_stalls(&mut self, kernel: &Kernel, point: Point, now: u64) -> Option<Stall> {
+    pub(super) fn visit_stalls(&mut self, kernel: &Kernel, thread: i32, point: Point) -> Option<Stall> {
+        // The thread's reads have advanced this clock, and the kernel has not yet taken that over.
+        let now = kernel.page.monotonic();
         let mut stall = None;
         for (&id, watch) in self.stalls.iter_mut().filter(|(_, watch)| watch.wants(point)) {
             if watch.is_new_lock(point) {
                 (kernel.observer)(Observation::LiveLock(&self.files.place(point)));
             }
+            watch.threads.insert(thread);
             stall = stall.or(watch.visit(id, &self.files[point.file], point, now));
         }
         stall
@@ -201,10 +217,12 @@ impl StallWatch {
         };
         let [halvings, fraction, rest, _] = philox(self.key_of(file), point.address, visits);
         let length = (longest * (1.0 + unit(fraction)) / 2.0) as u64 >> (halvings % HALVINGS);
-        let mean_rest = self.live[class as usize].len() as f64 * longest * MEAN_LENGTH / STALLED_SHARE;
+        let threads = self.threads.len().min(THREADS_MAX) as f64;
+        let round = self.live[class as usize].len() as f64 * longest * MEAN_LENGTH;
+        let mean_rest = round / (class.stalled_share() * threads);
         self.rests.push(Reverse((now + length + (2.0 * unit(rest) * mean_rest) as u64, point)));
         // The first stall may have any length.
-        let allowance = longest + (now - self.began?) as f64 * STALLED_SHARE_MAX;
+        let allowance = longest + (now - self.began?) as f64 * STALLED_SHARE_MAX * threads;
         if (self.stalled_nanos + length) as f64 > allowance {
             return None;
         }

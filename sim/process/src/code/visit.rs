@@ -72,7 +72,7 @@ impl<'a> Slice<'a> {
                 None => Visit::Ends(Interruption::Loop(address)),
             }
         } else {
-            let stall = watch.visit_stalls(kernel, point, kernel.page.monotonic());
+            let stall = watch.visit_stalls(kernel, thread.id, point);
             stall.map_or(Visit::Passes(None), |stall| Visit::Ends(Interruption::Stall(stall)))
         };
         self.restore_signal()?;
