@@ -114,14 +114,16 @@ fn pinned(best: &FailingRun, stalls: &[ThreadStall]) -> RunSpec {
         // No scenario can give a fault a name with a space.
         let name = format!("stall {number}");
         spec.set_stall_places(&name, StallPlaces::Held(stall.place.clone()));
+        // A fault strikes after all other events of its instant, and one of those may take the thread past the place.
+        let at = Time::ZERO + stall.armed_at.since(Time(1));
         let action = Action {
             kind: Kind::ThreadStall,
             aim: Targets::Nodes(vec![Target::Node(stall.node)]),
             measures: Measures::new(),
             settings: Settings::new(),
-            lasts: Some(Draw::Fixed(stall.until.since(stall.armed_at))),
+            lasts: Some(Draw::Fixed(stall.until.since(at))),
         };
-        let trigger = Trigger::At(Time::ZERO + stall.armed_at.since(best.load_start));
+        let trigger = Trigger::At(Time::ZERO + at.since(best.load_start));
         spec.schedule.push(PlannedFault { id: 0, name, trigger, action }.into());
     }
     spec.renumber_schedule();
