@@ -39,7 +39,7 @@ fn check_race(program: &str, finding: &str, site: &[&str]) {
     has(&report, site);
     let saved: Value = serde_json::from_str(&dir.read("small.json")).expect("a replay is JSON");
     assert_eq!(saved["spec"]["schedule"].as_array().map(Vec::len), Some(1));
-    assert_eq!(saved["spec"]["settings"]["guest_cores"], 2);
+    assert_eq!(saved["spec"]["settings"]["guest-cores"], 2);
 }
 
 #[test]
@@ -117,7 +117,7 @@ fn kill_after_a_held_thread_finds_a_state_that_plain_kills_miss() {
     let late = "--set swarm.kinds=['thread-stall','kill'] --set swarm.every=1990ms";
     dir.line(&format!("hunt alone.toml --runs 60 --out hunted {late}")).exits(1);
     let replay = dir.only_file("hunted");
-    has(&dir.read(&replay), &["\"held\""]);
+    has(&dir.read(&replay), &[r#""name": "place "#]);
     has(&dir.line(&format!("replay {replay} --allow-commands")).exits(1).out, &["in apply (checkpoint.c:"]);
 }
 
