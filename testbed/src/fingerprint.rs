@@ -1,10 +1,10 @@
 //! Fingerprints of everything outside the simulation on which a run of commands depends.
 
 use std::collections::BTreeMap;
-use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 
+use bundle::{EntryKind, Host};
 use run::commands::examine_host;
 use run::report::GuestReport;
 use serde::{Deserialize, Serialize};
@@ -16,6 +16,15 @@ use sha2::{Digest as _, Sha256};
 pub struct Fingerprints {
     /// The model of the processor.
     pub cpu: String,
+    /// Whether breakpoints stood in for the processor's trap of `CPUID`.
+    #[serde(default)]
+    pub cpuid_breakpoints: bool,
+    /// The features of the guests' processor that the host lacked.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub missing_cpu_features: Vec<String>,
+    /// The release of the host's kernel.
+    #[serde(default)]
+    pub kernel: String,
     /// The version of the Linux that commands saw. It is 0 up to Seedbed 0.3.0.
     #[serde(default)]
     pub linux: u32,
@@ -23,24 +32,30 @@ pub struct Fingerprints {
     pub files: BTreeMap<String, String>,
     /// The SHA-256 of the names in each folder that a guest has listed, by its path.
     pub folders: BTreeMap<String, String>,
+    /// The host on which those paths lie now.
+    #[serde(skip)]
+    pub(crate) host: Host,
 }
 
 impl Fingerprints {
     /// The fingerprints of a run that has just ended.
     pub fn of(guests: &GuestReport) -> Self {
-        let mut this = Self::default();
+        let mut this = Self { host: guests.host.clone(), ..Self::default() };
         if let Ok(host) = examine_host() {
             this.cpu = host.cpu_model;
+            this.cpuid_breakpoints = !host.hides_rdrand;
+            this.missing_cpu_features = host.missing_cpu_features.into_iter().map(str::to_owned).collect();
+            this.kernel = host.kernel;
             this.linux = host.linux_version;
         }
         for path in &guests.host_paths {
-            let table = if path.is_dir() { &mut this.folders } else { &mut this.files };
-            table.extend(hash(path).map(|hash| (path.display().to_string(), hash)));
+            let table = if this.host.is_folder(path) { &mut this.folders } else { &mut this.files };
+            table.extend(hash(&this.host, path).map(|hash| (path.display().to_string(), hash)));
         }
         this
     }
 
-    /// How the Linux, the processor and the files of a later run differ from these, a sentence each.
+    /// How the Linux, the machine and the files of a later run differ from these, a sentence each.
     pub fn differences(&self, later: &Self) -> Vec<String> {
         // Another Linux makes programs read other files, so the rest would only distract.
         if self.linux != later.linux {
@@ -49,39 +64,61 @@ impl Fingerprints {
                 self.linux, later.linux
             )];
         }
-        let cpu =
-            (self.cpu != later.cpu).then(|| format!("the CPU was {}, and is now {}", self.cpu, later.cpu));
         let new = later.files.keys().filter(|path| !self.files.contains_key(*path));
-        cpu.into_iter()
-            .chain(changed(&self.files))
-            .chain(new.map(|path| format!("{path} was not read before")))
-            .collect()
+        let mut differences = self.machine_differences(later);
+        differences.extend(self.changed_files());
+        differences.extend(new.map(|path| format!("{path} was not read before")));
+        differences
+    }
+
+    fn machine_differences(&self, later: &Self) -> Vec<String> {
+        let pairs = self.machine_facts().into_iter().zip(later.machine_facts());
+        let changed = pairs.filter(|(before, now)| before != now);
+        changed.map(|((what, before), (_, now))| format!("{what} was {before}, and is now {now}")).collect()
+    }
+
+    fn machine_facts(&self) -> [(&'static str, String); 4] {
+        let trap = if self.cpuid_breakpoints { "a breakpoint" } else { "the CPU's own" };
+        let features = match self.missing_cpu_features.is_empty() {
+            true => "complete".to_owned(),
+            false => format!("without {}", self.missing_cpu_features.join(" ")),
+        };
+        [
+            ("the CPU", self.cpu.clone()),
+            ("the CPU that commands see", features),
+            ("the trap of CPUID", trap.to_owned()),
+            ("the host's kernel", self.kernel.clone()),
+        ]
+    }
+
+    /// The files that have changed since, a sentence each.
+    pub fn changed_files(&self) -> Vec<String> {
+        self.changed(&self.files)
     }
 
     /// The folders whose entries have changed since, a sentence each. That rarely alters a run.
     pub fn changed_folders(&self) -> Vec<String> {
-        changed(&self.folders).collect()
+        self.changed(&self.folders)
+    }
+
+    fn changed(&self, saved: &BTreeMap<String, String>) -> Vec<String> {
+        let change = |(path, saved): (&String, &String)| match hash(&self.host, Path::new(path)) {
+            Ok(now) => (now != *saved).then(|| format!("{path} has changed")),
+            Err(_) => Some(format!("{path} is missing")),
+        };
+        saved.iter().filter_map(change).collect()
     }
 }
 
-fn changed(saved: &BTreeMap<String, String>) -> impl Iterator<Item = String> {
-    saved.iter().filter_map(|(path, saved)| match hash(Path::new(path)) {
-        Ok(now) => (now != *saved).then(|| format!("{path} has changed")),
-        Err(_) => Some(format!("{path} is missing")),
-    })
-}
-
-pub(crate) fn hash(path: &Path) -> io::Result<String> {
+/// A device or a pipe counts as missing. An edited replay may name one, and reading it might never end.
+pub(crate) fn hash(host: &Host, path: &Path) -> io::Result<String> {
+    let path = host.resolve(path)?;
+    if host.status(&path)?.kind == EntryKind::File {
+        return host.sha256(&path);
+    }
     let mut hasher = Sha256::new();
-    if path.is_dir() {
-        let mut names = Vec::from_iter(fs::read_dir(path)?.flatten().map(|entry| entry.file_name()));
-        names.sort();
-        names.iter().for_each(|name| hasher.update([name.as_encoded_bytes(), b"/"].concat()));
-    } else if path.is_file() {
-        io::copy(&mut File::open(path)?, &mut hasher)?;
-    } else {
-        // An edited replay may name a device or a pipe, and reading that might never end.
-        return Err(io::ErrorKind::NotFound.into());
+    for (name, _) in host.list(&path)? {
+        hasher.update([name.as_encoded_bytes(), b"/"].concat());
     }
     Ok(format!("{:x}", hasher.finalize()))
 }

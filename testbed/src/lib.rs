@@ -47,7 +47,8 @@ pub use ::run::{
     TransactionHistory,
 };
 pub use ::run::{
-    commands, cost, measure, monitor, nemesis, plan, programs, report, spec, trail, usual, watch, workload,
+    commands, cost, measure, monitor, nemesis, plan, programs, report, shell, spec, trail, usual, watch,
+    workload,
 };
 pub use compat::{client, run, run_plan as run, run_within};
 pub use contract::{Bug, Bugs, Control, Engine, EngineError, NodeId, Seed, Time, TornTail};
@@ -58,4 +59,4 @@ pub use report::{Report, TransactionCounts, Verdict};
 pub use sim::{Digest, DiskEntry, FileKind, FileView};
 #[cfg(feature = "built-in")]
 pub use storage;
-pub use {checker, timeline, view};
+pub use {bundle, checker, timeline, view};

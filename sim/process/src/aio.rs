@@ -80,7 +80,7 @@ async fn perform(
 ) -> nix::Result<u64> {
     match work {
         AioWork::Read { offset, buffers } => {
-            let bytes = file.read(kernel, offset, Span::total_len(&buffers)).await?;
+            let bytes = file.read(kernel, &kernel.random, offset, Span::total_len(&buffers)).await?;
             // A context ends with the memory of its process.
             let thread =
                 kernel.thread(process.id).filter(|_| context.strong_count() > 0).ok_or(Errno::EFAULT)?;

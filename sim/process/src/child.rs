@@ -39,6 +39,11 @@ impl Input {
         Ok(self.0.write_all(bytes).await?)
     }
 
+    /// Whether the command has read all input, and has asked for more.
+    pub fn is_awaited(&self) -> bool {
+        self.0.pipe.is_awaited.get() && self.0.pipe.available() == 0
+    }
+
     /// Ends the input.
     pub fn close(&self) {
         self.0.stop_writing();

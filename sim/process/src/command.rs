@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::{env, fs, io};
+use std::{env, io};
 
-use nix::unistd::{AccessFlags, access};
+use bundle::Host;
 
 /// The `PATH` of a command, after the folder of its own program.
 pub(crate) const PATH: &str = "/usr/local/bin:/usr/bin:/bin:/usr/sbin";
@@ -57,19 +57,20 @@ impl Command {
     /// # Errors
     /// If there is no such executable file.
     pub fn locate(&self) -> Result<PathBuf, StartError> {
+        self.locate_on(&Host::default())
+    }
+
+    /// Like [`locate`](Self::locate), on any host.
+    ///
+    /// # Errors
+    /// If there is no such executable file.
+    pub fn locate_on(&self, host: &Host) -> Result<PathBuf, StartError> {
         let folders = match self.program.contains('/') {
             true => vec![PathBuf::new()],
-            false => env::split_paths(&env::var_os("PATH").unwrap_or_default())
-                .chain(env::split_paths(PATH))
-                .collect(),
+            false => host.search_path().into_iter().chain(env::split_paths(PATH)).collect(),
         };
-        let mut paths =
-            folders.into_iter().filter_map(|folder| std::path::absolute(folder.join(&self.program)).ok());
-        paths
-            .find(|path| {
-                fs::metadata(path).is_ok_and(|it| it.is_file()) && access(path, AccessFlags::X_OK).is_ok()
-            })
-            .ok_or_else(|| StartError::NoProgram(self.program.clone()))
+        let mut paths = folders.into_iter().map(|folder| host.absolute(&folder.join(&self.program)));
+        paths.find(|path| host.is_program(path)).ok_or_else(|| StartError::NoProgram(self.program.clone()))
     }
 }
 

@@ -1,16 +1,15 @@
-//! Finds the real file that runs for a path. The supervisor reads `#!` itself, so an interpreter is that of the tree.
+//! Finds the real file that runs for a path. Its interpreter and its loader are those of the tree.
 
 use std::ffi::{OsStr, OsString};
-use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
 use std::rc::Rc;
 
 use nix::errno::Errno;
 use nix::libc;
 
-use crate::files::{Caller, Entry, Opening, host_errno};
+use crate::files::{Caller, Entry, OpenFile, Opening, host_errno};
 use crate::mappings::MappedFile;
-use crate::trace::Image;
+use crate::trace::{ElfFile, Image};
 
 /// `BINPRM_BUF_SIZE` of `include/uapi/linux/binfmts.h`.
 const HEAD_BYTES: usize = 256;
@@ -20,7 +19,8 @@ const SCRIPTS_MAX: usize = 5;
 pub(crate) struct Executable {
     /// The binary.
     pub(crate) entry: Rc<Entry>,
-    file: Rc<File>,
+    program: ElfFile,
+    loader: Option<ElfFile>,
     /// The path that the caller gave.
     path: OsString,
     /// The words that replace the first argument. Only a script has some.
@@ -29,7 +29,13 @@ pub(crate) struct Executable {
 
 impl Executable {
     pub(crate) fn image(&self, random: [u8; 16]) -> Image<'_> {
-        Image { file: &self.file, path: &self.path, prefix: &self.prefix, random }
+        Image {
+            program: &self.program,
+            loader: self.loader.as_ref(),
+            path: &self.path,
+            prefix: &self.prefix,
+            random,
+        }
     }
 
     /// The name of its first thread.
@@ -44,25 +50,12 @@ impl Caller<'_> {
         self.kernel.limit_mirrors();
         let mut prefix = Vec::new();
         for _ in 0..=SCRIPTS_MAX {
-            match entry.inode.format {
-                libc::S_IFREG => entry.inode.require(&self.credentials(), libc::X_OK)?,
-                libc::S_IFLNK => return Err(Errno::ELOOP),
-                _ => return Err(Errno::EACCES),
-            }
-            let opened =
-                self.open_at_once(Opening { entry: Rc::clone(&entry), is_new: false }, libc::O_RDONLY)?;
+            let opened = self.open_to_execute(&entry)?;
             let head = opened.head(self.kernel, HEAD_BYTES)?;
             if head.starts_with(b"\x7fELF") {
-                let file = match opened.stored() {
-                    Some(stored) => {
-                        let mapped = MappedFile::new(&entry, stored, false)?;
-                        let file = mapped.mirror.memory.try_clone().map_err(host_errno)?;
-                        self.kernel.add_mapping(mapped);
-                        Rc::new(file)
-                    }
-                    None => opened.real(self.kernel)?,
-                };
-                return Ok(Executable { entry, file, path: path.to_owned(), prefix });
+                let program = self.read_elf(&opened)?;
+                let loader = program.loader_path()?.map(|path| self.loader(&path)).transpose()?;
+                return Ok(Executable { entry, program, loader, path: path.to_owned(), prefix });
             }
             let words = interpreter(&head).ok_or(Errno::ENOEXEC)?;
             entry = self.resolve(&self.working_folder(), &words[0], true)?;
@@ -72,6 +65,28 @@ impl Caller<'_> {
             prefix.splice(..0, words);
         }
         Err(Errno::ELOOP)
+    }
+
+    fn open_to_execute(&self, entry: &Rc<Entry>) -> nix::Result<OpenFile> {
+        match entry.inode.format {
+            libc::S_IFREG => entry.inode.require(&self.credentials(), libc::X_OK)?,
+            libc::S_IFLNK => return Err(Errno::ELOOP),
+            _ => return Err(Errno::EACCES),
+        }
+        self.open_at_once(Opening { entry: Rc::clone(entry), is_new: false }, libc::O_RDONLY)
+    }
+
+    fn read_elf(&self, opened: &OpenFile) -> nix::Result<ElfFile> {
+        let Some(stored) = opened.stored() else { return ElfFile::read(opened.real(self.kernel)?) };
+        let mapped = MappedFile::new(&opened.entry, stored, false)?;
+        let file = mapped.mirror.memory.try_clone().map_err(host_errno)?;
+        self.kernel.add_mapping(mapped);
+        ElfFile::read(Rc::new(file))
+    }
+
+    fn loader(&self, path: &OsStr) -> nix::Result<ElfFile> {
+        let opened = self.open_to_execute(&self.resolve(&self.working_folder(), path, true)?)?;
+        self.read_elf(&opened).map_err(|_| Errno::ELIBBAD)
     }
 }
 

@@ -10,8 +10,6 @@ use std::task::Poll;
 use nix::errno::Errno;
 use program::Node;
 use program::time::Sleep;
-use rand::{Rng, RngCore};
-use rand_chacha::ChaCha8Rng;
 
 use crate::busy::BusyMeter;
 use crate::changes::Changes;
@@ -24,6 +22,7 @@ use crate::mappings::Mappings;
 use crate::observer::{Observation, Observer};
 use crate::polling::PollingBrake;
 use crate::process::{INIT, Process};
+use crate::random::RandomStreams;
 use crate::socket::Network;
 use crate::thread::Thread;
 use crate::trace::{self, CorePin, SharedPage, Tracee};
@@ -63,7 +62,8 @@ pub(crate) struct Kernel {
     pub(crate) clock_jumps: Cell<u64>,
     /// See `boot_id` in random(4).
     pub(crate) boot_id: [u8; 16],
-    random: RefCell<ChaCha8Rng>,
+    /// For the starts of commands, and for draws that belong to no thread.
+    pub(crate) random: RandomStreams,
     _pin: Option<Rc<CorePin>>,
 }
 
@@ -74,7 +74,7 @@ impl Kernel {
         let changes = Changes::default();
         let of_packets = changes.clone();
         node.on_packet(move || of_packets.announce());
-        let mut random = node.rng();
+        let random = RandomStreams::new(&mut node.rng());
         let kernel = Rc::new(Self {
             page: Rc::new(SharedPage::new()?),
             changes,
@@ -98,8 +98,8 @@ impl Kernel {
             last_inode: Cell::new(0),
             latest_reading: Cell::new(0),
             clock_jumps: Cell::new(0),
-            boot_id: random.random(),
-            random: RefCell::new(random),
+            boot_id: random.bytes(),
+            random,
             _pin: CorePin::shared(),
             node,
         });
@@ -107,22 +107,9 @@ impl Kernel {
         Ok(kernel)
     }
 
-    /// The nanoseconds of a random delay.
-    pub(crate) fn draw(&self, nanos: std::ops::Range<u64>) -> u64 {
-        self.random.borrow_mut().random_range(nanos)
-    }
-
-    /// Sleeps for a random number of nanoseconds.
-    pub(crate) fn delay(&self, nanos: std::ops::Range<u64>) -> Sleep {
-        self.sleep_until(self.now() + self.draw(nanos))
-    }
-
-    pub(crate) fn fill_random(&self, bytes: &mut [u8]) {
-        self.random.borrow_mut().fill_bytes(bytes);
-    }
-
-    pub(crate) fn random_bytes(&self) -> [u8; 16] {
-        self.random.borrow_mut().random()
+    /// Sleeps for a number of nanoseconds that a thread draws.
+    pub(crate) fn delay(&self, thread: &Thread, nanos: std::ops::Range<u64>) -> Sleep {
+        self.sleep_until(self.now() + thread.random.delay(nanos))
     }
 
     /// An id for a new thread or process.
@@ -152,15 +139,6 @@ impl Kernel {
     /// The threads of a process, the first one first.
     pub(crate) fn threads_of(&self, process: &Process) -> Vec<Rc<Thread>> {
         self.threads.borrow().values().filter(|thread| thread.process.id == process.id).cloned().collect()
-    }
-
-    /// Reports the files that the real kernel has mapped for a new image: the program and its loader.
-    pub(crate) fn observe_image(&self, tracee: &Tracee) {
-        for region in tracee.regions() {
-            if region.name.starts_with('/') && !region.is_of_supervisor() {
-                (self.observer)(Observation::HostPath(region.name.as_ref()));
-            }
-        }
     }
 
     /// The limit on memory or on files that the machine has passed.

@@ -11,6 +11,7 @@
 //! | `/data`, and any other path | the node's simulated disk, over the host's files |
 //! | TCP and UDP | [`program::net`] |
 //! | clocks, `RDTSC`, random bytes | the machine's clocks and the seed |
+//! | `CPUID`, auxiliary values, addresses | those of one fixed machine |
 //!
 //! This is no sandbox for hostile programs.
 //!
@@ -68,6 +69,7 @@ mod pipe;
 mod polling;
 mod process;
 mod procfs;
+mod random;
 mod resources;
 mod ring;
 mod signal;
@@ -84,7 +86,7 @@ pub use command::{Command, StartError, StopSignal};
 pub use files::{DATA, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER, is_in_memory, path_of_stored};
 pub use gap::Gap;
 pub use limits::Excess;
-pub use linux::{LINUX_VERSION, Linux};
+pub use linux::{LINUX_VERSION, Linux, check_tracing};
 pub use observer::{Observation, Observer};
 pub use process::Exit;
-pub use trace::{can_hide_rdrand, cpu_model};
+pub use trace::{can_hide_rdrand, cpu_model, missing_cpu_features};

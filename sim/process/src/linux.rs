@@ -27,10 +27,10 @@ use crate::pipe::Pipe;
 use crate::process::{Exit, INIT, Inheritance, Process};
 use crate::signal::Signal;
 use crate::thread::Thread;
-use crate::trace::{Tracee, core_file};
+use crate::trace::{ElfFile, Image, SharedPage, Stop, Tracee, core_file};
 
-/// The version of the Linux that commands see. It grows with each release that alters their runs.
-pub const LINUX_VERSION: u32 = 1;
+/// The version of the Linux that commands see. It grows with each change that alters their runs.
+pub const LINUX_VERSION: u32 = 2;
 
 /// The environment of every command, beside `PATH`. The user's own would make a run depend on their shell.
 const ENVIRONMENT: [(&str, &str); 4] = [
@@ -42,6 +42,23 @@ const ENVIRONMENT: [(&str, &str); 4] = [
 ];
 /// These ask a program with a terminal for plain text.
 const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
+
+/// Supervises a tiny program of our own, up to its first call.
+///
+/// # Errors
+/// The kernel's refusal.
+pub fn check_tracing() -> io::Result<()> {
+    let program = &ElfFile::smallest()?;
+    let image = Image { program, loader: None, path: "probe".as_ref(), prefix: &[], random: [0; 16] };
+    let tracee = Tracee::spawn(&image, |_| {}, &FILTER, Rc::new(SharedPage::new()?))?;
+    let stop = tracee.run(0);
+    tracee.kill_process();
+    tracee.reap();
+    match stop? {
+        Stop::Fault(_) => Err(io::Error::other("a supervised program did not stop at its system call")),
+        _ => Ok(()),
+    }
+}
 
 /// The Linux of one simulated machine. Dropping it kills all its processes.
 pub struct Linux(Rc<Kernel>);
@@ -173,7 +190,8 @@ impl Linux {
     pub fn spawn(&self, command: &Command) -> Result<Child, StartError> {
         let kernel = &self.0;
         let (path, executable) = self.load(command)?;
-        let tracee = self.start_process(command, &path, &executable)?;
+        let random = kernel.random.fork();
+        let tracee = self.start_process(command, &path, &executable.image(random.bytes()))?;
         let pipes = [(); 3].map(|()| Pipe::new(kernel.next_inode(), &kernel.changes));
         pipes[1].is_terminal.set(command.has_terminal);
         let mut descriptors = DescriptorTable::default();
@@ -185,7 +203,7 @@ impl Linux {
         let id = kernel.next_id();
         let state = Inheritance::new(id, descriptors, kernel.files.data(), Rc::clone(&executable.entry));
         let process = Rc::new(Process::new(id, kernel.now(), state));
-        Thread::start(kernel, id, Rc::clone(&process), Rc::new(tracee)).set_name(executable.name());
+        Thread::start(kernel, id, Rc::clone(&process), Rc::new(tracee), random).set_name(executable.name());
         Ok(Child {
             stdin: Input(pipes[0].open(libc::O_WRONLY)),
             stdout: Output(pipes[1].open(libc::O_RDONLY)),
@@ -216,26 +234,25 @@ impl Linux {
         let base = &self.0.files.base;
         let real =
             base.project.get().map_or_else(|| (&command.program).into(), |it| it.host_path(&command.program));
-        let found = Command::new(real.to_string_lossy(), [""; 0]).locate().ok()?;
+        let found = Command::new(real.to_string_lossy(), [""; 0]).locate_on(&base.host()).ok()?;
         self.reveal(&found);
         (self.0.observer)(Observation::HostPath(&found));
         let is_disguised = real != Path::new(&command.program);
         Some(if is_disguised { command.program.clone().into() } else { base.disguise(&found) })
     }
 
-    fn start_process(&self, command: &Command, path: &Path, executable: &Executable) -> io::Result<Tracee> {
+    fn start_process(&self, command: &Command, path: &Path, image: &Image<'_>) -> io::Result<Tracee> {
         let kernel = &self.0;
-        let image = executable.image(kernel.random_bytes());
-        let mut real = image.command();
-        real.args(&command.arguments).current_dir("/");
         let folder = path.parent().expect("a located program has an absolute path");
-        real.env_clear().env("PATH", self.search_path(command, folder)).envs(ENVIRONMENT);
-        if command.has_terminal {
-            real.envs(PLAIN_TERMINAL);
-        }
-        real.envs(&command.environment);
-        let tracee = Tracee::spawn(real, &image, &FILTER, Rc::clone(&kernel.page))?;
-        kernel.observe_image(&tracee);
+        let equip = |real: &mut std::process::Command| {
+            real.args(&command.arguments).env("PATH", self.search_path(command, folder)).envs(ENVIRONMENT);
+            if command.has_terminal {
+                real.envs(PLAIN_TERMINAL);
+            }
+            real.envs(&command.environment);
+        };
+        let tracee = Tracee::spawn(image, equip, &FILTER, Rc::clone(&kernel.page))?;
+        kernel.trap_cpuid(&tracee, 0..u64::MAX);
         Ok(tracee)
     }
 

@@ -28,6 +28,8 @@ pub(crate) struct Pipe {
     pub(crate) capacity: Cell<usize>,
     /// Whether guests take it for a terminal.
     pub(crate) is_terminal: Cell<bool>,
+    /// Whether the latest read found it empty.
+    pub(crate) is_awaited: Cell<bool>,
     bytes: RefCell<VecDeque<u8>>,
     readers: Side,
     writers: Side,
@@ -64,6 +66,7 @@ impl Pipe {
             number,
             capacity: Cell::new(CAPACITY),
             is_terminal: Cell::new(false),
+            is_awaited: Cell::new(false),
             bytes: RefCell::default(),
             readers: Side::default(),
             writers: Side::default(),
@@ -128,6 +131,7 @@ impl Pipe {
 
     /// Takes up to `len` bytes, or only copies them with `peeks`. No bytes mean the end of the stream.
     pub(crate) fn read(&self, len: usize, peeks: bool) -> nix::Result<Vec<u8>> {
+        self.is_awaited.set(self.available() == 0);
         let was_full = self.room() < libc::PIPE_BUF;
         let mut bytes = self.bytes.borrow_mut();
         if bytes.is_empty() && len > 0 && !self.has_ended() {

@@ -17,6 +17,7 @@ use crate::kernel::Kernel;
 use crate::limits::{Excess, SPIN_MAX};
 use crate::observer::{Observation, Observer};
 use crate::process::{Exit, Process};
+use crate::random::RandomStreams;
 use crate::signal::{Disposition, PendingSignals, Signal, bit};
 use crate::trace::{FIRST_READ_NANOS, Stop, Tracee, WATCHDOG_PERIOD};
 
@@ -49,6 +50,7 @@ pub(crate) struct Thread {
     /// After an `exec` by a later thread, a new first thread takes it over.
     pub(crate) tracee: Rc<Tracee>,
     pub(crate) name: Rc<RefCell<Vec<u8>>>,
+    pub(crate) random: RandomStreams,
     pub(crate) scheduling: RefCell<Scheduling>,
     /// See [`Process::cpu_nanos`].
     pub(crate) cpu_nanos: Rc<Cell<u64>>,
@@ -75,12 +77,19 @@ pub(crate) struct Thread {
 
 impl Thread {
     /// Registers a stopped thread, and spawns its task.
-    pub(crate) fn start(kernel: &Rc<Kernel>, id: i32, process: Rc<Process>, tracee: Rc<Tracee>) -> Rc<Self> {
+    pub(crate) fn start(
+        kernel: &Rc<Kernel>,
+        id: i32,
+        process: Rc<Process>,
+        tracee: Rc<Tracee>,
+        random: RandomStreams,
+    ) -> Rc<Self> {
         let thread = Rc::new(Self {
             id,
             name: if id == process.id { Rc::clone(&process.name) } else { Rc::default() },
             process,
             tracee,
+            random,
             scheduling: RefCell::default(),
             cpu_nanos: Rc::default(),
             read_nanos: Cell::new(FIRST_READ_NANOS),
@@ -118,7 +127,7 @@ impl Thread {
 
     /// Returns how the process must end, or `None` once only this thread has ended.
     async fn run(self: &Rc<Self>, kernel: &Rc<Kernel>) -> Option<Exit> {
-        kernel.delay(WAKE_NANOS).await;
+        kernel.delay(self, WAKE_NANOS).await;
         let mut fault = 0;
         // How long the thread has waited in a loop without system calls.
         let mut parked = Duration::ZERO;

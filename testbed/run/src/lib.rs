@@ -43,6 +43,7 @@ pub mod programs;
 mod protocol;
 pub mod report;
 mod services;
+pub mod shell;
 pub mod spec;
 #[cfg(supervises)]
 mod suite;

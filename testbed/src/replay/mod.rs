@@ -1,9 +1,11 @@
 //! Replays: failed runs, saved so that they can be reproduced. `docs/formats.md` describes the files.
 
+mod bundles;
 mod folder;
 
 use std::path::Path;
 
+use bundle::Bundle;
 use checker::formats::text;
 use contract::placement::{GROUPS_MAX, SERVERS_MAX};
 #[cfg(feature = "explore")]
@@ -141,6 +143,9 @@ impl SavedRun {
     /// # Errors
     /// If the file cannot be written.
     pub fn save(&self, path: &Path) -> Result<(), ReplayError> {
+        if self.is_bundle() {
+            return self.save_bundle(path);
+        }
         let relative_folder = self.folder_relative_to(path);
         save_json(&Self { relative_folder, is_stray: false, ..self.clone() }, path)
     }
@@ -181,10 +186,14 @@ pub(crate) fn save_json<T: Serialize + DeserializeOwned + PartialEq>(
     replay: &T,
     path: &Path,
 ) -> Result<(), ReplayError> {
+    save(path, &checked_json(replay))
+}
+
+fn checked_json<T: Serialize + DeserializeOwned + PartialEq>(replay: &T) -> String {
     let text = serde_json::to_string_pretty(replay).expect("a replay always serialises to JSON") + "\n";
     let read_back: T = serde_json::from_str(&text).expect("a replay's own JSON should parse");
     assert!(read_back == *replay, "the replay changed in a JSON round trip");
-    save(path, &text)
+    text
 }
 
 /// The kind and the text of the first name in a spec that is not registered.
@@ -273,7 +282,7 @@ impl ReplayFile {
     /// # Errors
     /// If the file is unreadable, truncated, of neither kind, or in an unknown format version. If it holds commands.
     pub fn load(path: &Path) -> Result<Self, ReplayError> {
-        match Self::load_with_commands(path)? {
+        match Self::inspect(path)? {
             Self::Run(run) if !run.commands().is_empty() => Err(ReplayError::Options {
                 path: path.display().to_string(),
                 protocol: run.spec.system.to_string(),
@@ -289,24 +298,53 @@ impl ReplayFile {
     /// # Errors
     /// If the file is unreadable, truncated, of neither kind, or in an unknown format version.
     pub fn load_with_commands(path: &Path) -> Result<Self, ReplayError> {
+        let (mut file, bundle) = Self::read(path)?;
+        if let (Self::Run(run), Some(bundle)) = (&mut file, bundle) {
+            run.unpack(&bundle).map_err(|cause| bundles::refusal(path, cause))?;
+        }
+        Ok(file)
+    }
+
+    /// Reads a file whose commands will not run. The files of a bundle stay packed, so this writes nothing.
+    ///
+    /// # Errors
+    /// As [`load_with_commands`](Self::load_with_commands).
+    pub fn inspect(path: &Path) -> Result<Self, ReplayError> {
+        Ok(Self::read(path)?.0)
+    }
+
+    fn read(path: &Path) -> Result<(Self, Option<Bundle>), ReplayError> {
         let name = path.display().to_string();
+        if Bundle::is_one(path) {
+            let bundle = Bundle::open(path).map_err(|cause| bundles::refusal(path, cause))?;
+            return Ok((Self::parse(name, bundle.replay())?, Some(bundle)));
+        }
         let text = text::read(path).map_err(|cause| ReplayError::Io { path: name.clone(), cause })?;
+        let mut file = Self::parse(name, &text)?;
+        match &mut file {
+            Self::Run(run) => run.locate_folder(path),
+            #[cfg(feature = "explore")]
+            Self::Exploration(_) => {}
+        }
+        Ok((file, None))
+    }
+
+    fn parse(name: String, text: &str) -> Result<Self, ReplayError> {
         let not_a_replay = |error| with_nesting_limit(refuse(&name, &error));
         // Read only the header first: the format version determines how to parse the rest of the file.
-        let Header { format, seedbed, kind } = serde_json::from_str(&text).map_err(not_a_replay)?;
-        let mut run: SavedRun = match (kind, format) {
-            (Kind::Run, SPEC_FORMAT) => serde_json::from_str(&text).map_err(not_a_replay)?,
-            (Kind::Run, FORMAT) => serde_json::from_str::<Replay>(&text).map_err(not_a_replay)?.into(),
+        let Header { format, seedbed, kind } = serde_json::from_str(text).map_err(not_a_replay)?;
+        let run: SavedRun = match (kind, format) {
+            (Kind::Run, SPEC_FORMAT) => serde_json::from_str(text).map_err(not_a_replay)?,
+            (Kind::Run, FORMAT) => serde_json::from_str::<Replay>(text).map_err(not_a_replay)?.into(),
             #[cfg(feature = "explore")]
             (Kind::Exploration, FORMAT) => {
-                return serde_json::from_str(&text).map(Self::Exploration).map_err(not_a_replay);
+                return serde_json::from_str(text).map(Self::Exploration).map_err(not_a_replay);
             }
             #[cfg(not(feature = "explore"))]
             (Kind::Exploration, FORMAT) => return Err(ReplayError::NotARun { path: name }),
             (_, found) => return Err(ReplayError::OtherFormat { path: name, found, seedbed }),
         };
-        run.locate_folder(path);
-        Ok(Self::Run(Box::new(run.validate(&name, &text)?)))
+        Ok(Self::Run(Box::new(run.validate(&name, text)?)))
     }
 }
 

@@ -16,12 +16,13 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("sql", &["contract", "transaction"]),
     ("checker", &["contract"]),
     ("program", &["contract", "sim"]),
-    ("process", &["contract", "sim", "program"]),
+    ("bundle", &[]),
+    ("process", &["bundle", "contract", "sim", "program"]),
     ("host", &["contract"]),
     ("node", &["contract", "host", "storage"]),
     ("timeline", &["contract", "checker"]),
     ("view", &["contract", "timeline"]),
-    ("run", &["contract", "sim", "program", "process", "checker", "timeline"]),
+    ("run", &["bundle", "contract", "sim", "program", "process", "checker", "timeline"]),
     (
         "script",
         &[
@@ -58,6 +59,7 @@ const ALLOWED: &[(&str, &[&str])] = &[
     (
         "testbed",
         &[
+            "bundle",
             "contract",
             "sim",
             "storage",

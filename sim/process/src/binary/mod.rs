@@ -2,6 +2,7 @@
 //!
 //! It needs no symbols. An address is always that of the file (`p_vaddr` in elf(5)), wherever a process has mapped it.
 
+mod cpuid;
 mod functions;
 mod go;
 mod places;
@@ -31,6 +32,7 @@ pub(crate) struct Binary {
     /// In the order of their addresses. No two overlap.
     pub(crate) functions: Vec<Function>,
     places: OnceLock<Places>,
+    cpuid_offsets: OnceLock<Vec<u64>>,
     /// Reading debug information is slow, and each run of a shrinking asks for the same addresses.
     sources: Mutex<BTreeMap<u64, source::Source>>,
 }
@@ -44,7 +46,14 @@ impl Binary {
     pub(crate) fn read(file: File) -> Self {
         let segments = parse(&file, code_segments).unwrap_or_default();
         let functions = parse(&file, functions::find).unwrap_or_default();
-        Self { file, segments, functions, places: OnceLock::new(), sources: Mutex::default() }
+        Self {
+            file,
+            segments,
+            functions,
+            places: OnceLock::new(),
+            cpuid_offsets: OnceLock::new(),
+            sources: Mutex::default(),
+        }
     }
 
     /// Reads a file of the host. All runs of this process share the result, until the file changes.
@@ -74,6 +83,12 @@ impl Binary {
     pub(crate) fn places(&self) -> &Places {
         let find = |elf: &Elf<'_>| places::find(elf, &self.functions);
         self.places.get_or_init(|| parse(&self.file, find).unwrap_or_default())
+    }
+
+    /// The position in the file of each instruction `CPUID`.
+    pub(crate) fn cpuid_offsets(&self) -> &[u64] {
+        let find = |elf: &Elf<'_>| cpuid::find(elf, &self.functions);
+        self.cpuid_offsets.get_or_init(|| parse(&self.file, find).unwrap_or_default())
     }
 
     /// Whether an instruction of a known function begins there. A breakpoint at any other byte would damage the code.

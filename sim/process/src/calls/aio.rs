@@ -92,7 +92,7 @@ impl Call<'_> {
             match request {
                 Ok(request) => {
                     // A fault that waits for the request strikes before it.
-                    self.kernel.delay(CALL_NANOS).await;
+                    self.kernel.delay(self.thread, CALL_NANOS).await;
                     context.submit(self.kernel, &self.thread.process, request);
                 }
                 Err(_) if index > 0 => return Ok(index),

@@ -27,7 +27,7 @@ impl Call<'_> {
         let mask = self.tracee.blocked_signals();
         let first = self.end_other_threads();
         let started =
-            first.tracee.exec(&executable.image(kernel.random_bytes()), arguments, environment.address);
+            first.tracee.exec(&executable.image(self.thread.random.bytes()), arguments, environment.address);
         if first.id == self.thread.id {
             started?;
             self.begin_image(self.thread, executable);
@@ -39,7 +39,13 @@ impl Call<'_> {
             return Ok(0);
         }
         kernel.forget(&first);
-        let successor = Thread::start(kernel, first.id, Rc::clone(&first.process), Rc::clone(&first.tracee));
+        let successor = Thread::start(
+            kernel,
+            first.id,
+            Rc::clone(&first.process),
+            Rc::clone(&first.tracee),
+            self.thread.random.fork(),
+        );
         successor.scheduling.replace(self.thread.scheduling.borrow().clone());
         successor.tracee.set_blocked_signals(mask)?;
         self.begin_image(&successor, executable);
@@ -80,7 +86,7 @@ impl Call<'_> {
     /// Resets what execve(2) does not preserve.
     fn begin_image(&self, thread: &Thread, executable: Executable) {
         let process = &thread.process;
-        self.kernel.observe_image(&thread.tracee);
+        self.kernel.trap_cpuid(&thread.tracee, 0..u64::MAX);
         self.close_all(|_, descriptor| descriptor.closes_on_exec);
         thread.set_name(executable.name());
         thread.clear_at_exit.set(0);

@@ -11,6 +11,7 @@ use seccompiler::{
 
 use super::row::{Mark, Row, Status};
 use super::table;
+use crate::trace::LARGE_BYTES;
 
 pub(crate) static FILTER: LazyLock<BpfProgram> =
     LazyLock::new(|| compile().expect("the table's native rows must make a valid filter"));
@@ -41,12 +42,15 @@ fn compile() -> Result<BpfProgram, BackendError> {
 fn rules(row: &Row) -> Result<Vec<SeccompRule>, BackendError> {
     let mut rules = Vec::new();
     for mark in row.marks {
-        let Mark::NativeIf { parameter, bits, .. } = *mark else { continue };
+        let Mark::NativeIf { parameter, bits, range, .. } = *mark else { continue };
         let register = row.register_of(parameter) as u8;
         let bits = u64::from(bits as u32);
         let is_set =
             SeccompCondition::new(register, SeccompCmpArgLen::Dword, SeccompCmpOp::MaskedEq(bits), bits)?;
-        rules.push(SeccompRule::new(vec![is_set])?);
+        // A range's length follows its address.
+        let len = row.register_of(range) as u8 + 1;
+        let is_small = SeccompCondition::new(len, SeccompCmpArgLen::Qword, SeccompCmpOp::Lt, LARGE_BYTES)?;
+        rules.push(SeccompRule::new(vec![is_set, is_small])?);
     }
     Ok(rules)
 }

@@ -118,7 +118,7 @@ impl Call<'_> {
                 if start < file.size() {
                     require_alignment(&description, start, vectors)?;
                 }
-                let bytes = file.read(self.kernel, start, len).await?;
+                let bytes = file.read(self.kernel, &self.thread.random, start, len).await?;
                 if offset.is_none() {
                     file.position.set(start + bytes.len() as u64);
                 }
@@ -216,7 +216,7 @@ impl Call<'_> {
         if let Some((stored, scope)) = file.stored().zip(sync_scope(flags)).filter(|_| len > 0) {
             // A fault that waits for a sync strikes between the two halves of the call.
             self.announce_entry(FileCall::Sync, &file.entry);
-            self.kernel.delay(CALL_NANOS).await;
+            self.kernel.delay(self.thread, CALL_NANOS).await;
             // Only the written range is synced (`generic_write_sync` in `include/linux/fs.h`).
             self.kernel.sync_range(stored, written, scope).await?;
         }

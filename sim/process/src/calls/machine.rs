@@ -125,7 +125,7 @@ impl Call<'_> {
     pub(super) fn random(&self, buffer: Span, flags: Flags) -> Reply {
         flags.allow_only((libc::GRND_NONBLOCK | libc::GRND_RANDOM | libc::GRND_INSECURE) as i32)?;
         let mut bytes = vec![0; Span::total_len(&[buffer])];
-        self.kernel.fill_random(&mut bytes);
+        self.thread.random.fill(&mut bytes);
         self.scatter(&[buffer], &bytes)
     }
 

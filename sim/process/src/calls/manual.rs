@@ -55,7 +55,7 @@ Seedbed answers these from the simulated machine. A test compares each with the 
 {emulated}
 ## Native
 
-The real kernel runs these. They take no simulated time, and no trace shows them.
+The real kernel runs these. They take no simulated time, and no trace shows them. An `mmap` of 2 MiB or more is emulated.
 
 {native}
 

@@ -1,4 +1,4 @@
-//! Mappings of files. Anonymous mappings never stop a guest.
+//! Mappings. Small anonymous ones never stop a guest.
 
 use std::ops::Range;
 use std::rc::Rc;
@@ -16,6 +16,7 @@ use crate::files::Content;
 use crate::mappings::MappedFile;
 use crate::procfs::Device;
 use crate::ring::Ring;
+use crate::trace::LARGE_BYTES;
 
 /// The descriptor -1.
 pub(super) const NO_FILE: u64 = u64::MAX;
@@ -41,10 +42,28 @@ impl Call<'_> {
         descriptor: Fd,
         offset: u64,
     ) -> Reply {
-        let description = self.description(descriptor)?;
         if flags.has(libc::MAP_FIXED) {
             self.release_code(range);
         }
+        if flags.has(libc::MAP_ANONYMOUS) {
+            return self.map_anonymous(range, protection, flags);
+        }
+        let address = self.map_object(range, protection, flags, descriptor, offset).await?;
+        if protection.has(libc::PROT_EXEC) {
+            self.kernel.trap_cpuid(self.tracee, address..address + range.len);
+        }
+        Ok(address)
+    }
+
+    async fn map_object(
+        &self,
+        range: Span,
+        protection: Flags,
+        flags: Flags,
+        descriptor: Fd,
+        offset: u64,
+    ) -> Reply {
+        let description = self.description(descriptor)?;
         if let Object::Ring(ring) = &description.object {
             let offset = Ring::mapped_offset(offset)?;
             let arguments =
@@ -102,7 +121,11 @@ impl Call<'_> {
     pub(super) fn mprotect(&self, range: Span, protection: Flags) -> Reply {
         self.release_code(range);
         self.note_protection(protection);
-        self.remap(Sysno::mprotect, [range.address, range.len, protection.register(), 0, 0, 0])
+        if self.kernel.mappings.is_empty() {
+            return self.run_natively();
+        }
+        let arguments = [range.address, range.len, protection.register(), 0, 0, 0];
+        Ok(self.kernel.mappings.remap(self.thread, || self.tracee.call(Sysno::mprotect, arguments))?)
     }
 
     pub(super) fn mremap(&self, range: Span, new_len: u64, flags: Flags, new_start: Ptr<u8>) -> Reply {
@@ -110,20 +133,17 @@ impl Call<'_> {
         if flags.has(libc::MREMAP_FIXED) {
             self.release_code(Span { address: new_start.address, len: new_len });
         }
-        self.remap(Sysno::mremap, [range.address, range.len, new_len, flags.register(), new_start.address, 0])
-    }
-
-    fn remap(&self, number: Sysno, arguments: [u64; 6]) -> Reply {
-        if self.kernel.mappings.is_empty() {
+        if self.kernel.mappings.is_empty() && new_len < LARGE_BYTES {
             return self.run_natively();
         }
-        Ok(self.kernel.mappings.remap(self.thread, || self.tracee.call(number, arguments))?)
+        let arguments = [range.address, range.len, new_len, flags.register(), new_start.address, 0];
+        Ok(self.kernel.mappings.remap(self.thread, || self.tracee.mremap(arguments))?)
     }
 
     pub(super) fn map_anonymous(&self, range: Span, protection: Flags, flags: Flags) -> Reply {
         let flags = Flags(flags.0 | libc::MAP_ANONYMOUS);
         let arguments = [range.address, range.len, protection.register(), flags.register(), NO_FILE, 0];
-        Ok(self.tracee.call(Sysno::mmap, arguments)?)
+        Ok(self.tracee.mmap(arguments)?)
     }
 
     /// The checks and their order are those of `mm/msync.c`.

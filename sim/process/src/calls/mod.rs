@@ -154,7 +154,7 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
     if !marks.contains(&Mark::ReadsClock) {
         thread.read_nanos.set(FIRST_READ_NANOS);
     }
-    let nanos = kernel.draw(CALL_NANOS);
+    let nanos = thread.random.delay(CALL_NANOS);
     thread.charge(nanos);
     kernel.sleep_until(kernel.now() + nanos).await;
     let reply = match known {
@@ -395,7 +395,7 @@ impl<'a> Call<'a> {
         }
         let value = value?;
         if has_slept && value.is_some() {
-            self.kernel.delay(WAKE_NANOS).await;
+            self.kernel.delay(self.thread, WAKE_NANOS).await;
         }
         Ok(value)
     }

@@ -55,7 +55,7 @@ impl Call<'_> {
         let id = kernel.next_id();
         let process =
             if flags.has(libc::CLONE_THREAD) { Rc::clone(parent) } else { self.new_process(id, flags) };
-        let child = Thread::start(kernel, id, process, Rc::new(tracee));
+        let child = Thread::start(kernel, id, process, Rc::new(tracee), self.thread.random.fork());
         child.set_name(&self.thread.name.borrow());
         child.scheduling.replace(self.thread.scheduling.borrow().clone());
         child.clear_at_exit.set(if flags.has(libc::CLONE_CHILD_CLEARTID) { child_word.address } else { 0 });

@@ -44,7 +44,7 @@ pub(super) enum Status {
 #[derive(PartialEq, Eq)]
 pub(super) enum Mark {
     Disk { effect: FileCall, flag: Option<&'static str> },
-    NativeIf { parameter: &'static str, flag: &'static str, bits: i32 },
+    NativeIf { parameter: &'static str, flag: &'static str, bits: i32, range: &'static str },
     Idle,
     ReadsClock,
     Undigested,
@@ -126,8 +126,13 @@ macro_rules! table {
     (@mark idle) => { Mark::Idle };
     (@mark reads clock) => { Mark::ReadsClock };
     (@mark undigested) => { Mark::Undigested };
-    (@mark native if $flags:ident has $flag:ident) => {
-        Mark::NativeIf { parameter: stringify!($flags), flag: stringify!($flag), bits: libc::$flag }
+    (@mark native if $flags:ident has $flag:ident and $range:ident is small) => {
+        Mark::NativeIf {
+            parameter: stringify!($flags),
+            flag: stringify!($flag),
+            bits: libc::$flag,
+            range: stringify!($range),
+        }
     };
     (@mark announced $effect:ident($target:expr) $(if $flags:ident has $flag:ident)?) => {
         Mark::Disk { effect: FileCall::$effect, flag: table!(@name $($flag)?) }

@@ -133,7 +133,7 @@ impl Call<'_> {
 
     /// Lets the other threads run for a moment.
     pub(super) async fn yield_now(&self) -> Reply {
-        self.kernel.delay(2_000..8_000).await;
+        self.kernel.delay(self.thread, 2_000..8_000).await;
         Ok(0)
     }
 }

@@ -14,7 +14,7 @@
 //! | Mark | Meaning |
 //! |---|---|
 //! | `announced Effect(target)` | It has this [effect](FileCall) on a [file](super::disk::Target), and a fault can wait for it. `if flags has FLAG` may follow. |
-//! | `native if flags has FLAG` | With this flag, it is native. |
+//! | `native if flags has FLAG and range is small` | With this flag and less than 2 MiB, it is native. |
 //! | `idle` | Runtimes make it when they have no work. See [`crate::polling`]. |
 //! | `reads clock` | It only reads a clock, so the [steps](crate::trace::FIRST_READ_NANOS) of such reads keep growing. |
 //! | `undigested` | The digest leaves out its result: an address or the size of a listing. An unrelated file beside a script changes both. |
@@ -242,7 +242,7 @@ table! { |call|
 "Memory" {
     brk(_end: Ptr<u8>) => native;
     mmap(range: Span, protection: Flags, flags: Flags, fd: Fd, offset: u64)
-        [native if flags has MAP_ANONYMOUS] [undigested]
+        [native if flags has MAP_ANONYMOUS and range is small] [undigested]
         => emulated(call.mmap(range, protection, flags, fd, offset).await);
     munmap(range: Span) => watched(call.munmap(range));
     mremap(range: Span, new_len: u64, flags: Flags, new_start: Ptr<u8>)

@@ -93,7 +93,9 @@ impl Call<'_> {
         let start = self.offset_in(from, file)?;
         let mut moved = 0;
         while moved < len {
-            let part = file.read(self.kernel, start + moved, (len - moved).min(PART_BYTES) as usize).await?;
+            let part = file
+                .read(self.kernel, &self.thread.random, start + moved, (len - moved).min(PART_BYTES) as usize)
+                .await?;
             if part.is_empty() {
                 break;
             }

@@ -95,7 +95,7 @@ impl Index<usize> for CodeFiles {
 }
 
 /// The file of a region, with its path. It lies on the simulated disk or on the host.
-fn open(kernel: &Kernel, region: &Region) -> Option<(String, Arc<Binary>)> {
+pub(super) fn open(kernel: &Kernel, region: &Region) -> Option<(String, Arc<Binary>)> {
     if let Some(mapped) = kernel.mappings.mirrored_by(region) {
         let binary = Binary::read(mapped.mirror.memory.try_clone().ok()?);
         return Some((mapped.entry.shown_path().display().to_string(), Arc::new(binary)));
@@ -103,7 +103,7 @@ fn open(kernel: &Kernel, region: &Region) -> Option<(String, Arc<Binary>)> {
     if !region.name.starts_with('/') || region.is_of_supervisor() {
         return None;
     }
-    let path = kernel.files.base.disguise(Path::new(&region.name));
+    let path = kernel.files.base.mapped_path(Path::new(&region.name));
     let path = path.strip_prefix(HERE).map_or_else(|_| path.clone(), |rest| Path::new("{here}").join(rest));
     Some((path.display().to_string(), Binary::of_host(&region.name).ok()?))
 }

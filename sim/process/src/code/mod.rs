@@ -15,6 +15,7 @@
 //! faults may stay, and coverage changes no digest.
 
 mod coverage;
+mod cpuid;
 mod files;
 mod loops;
 mod space;

@@ -1,16 +1,18 @@
-//! The read-only layer of the tree. Today it is the host's files, with the machine's own configuration in `/etc`.
+//! The read-only layer of the tree. It is the files of a [`Host`], with the machine's own configuration in `/etc`.
 //!
 //! The tree asks only [`Base::find`], [`Base::list`] and [`Base::open`], with the paths that guests see. It follows links
-//! and `..` itself. So another source, such as an image, needs to answer only those three.
+//! and `..` itself. The host is this machine or a bundle, and nothing here can tell which.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
-use std::fs::{self, File};
-use std::os::unix::fs::{FileExt, MetadataExt};
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use bundle::{EntryKind, Host};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::memfd::{MFdFlags, memfd_create};
@@ -50,6 +52,9 @@ const OWN_FILES: &[(&str, OwnFile)] = &[
     ("/var/run", OwnFile::Link("/run")),
     ("/etc/mtab", OwnFile::Link("/proc/self/mounts")),
     ("/etc/localtime", OwnFile::Missing),
+    // Perl's `getpwuid` reads the first if it can. The host's passwords would then go into a bundle.
+    ("/etc/shadow", OwnFile::Missing),
+    ("/etc/gshadow", OwnFile::Missing),
     (
         "/etc/passwd",
         OwnFile::Text(|_| accounts(|name, id, home| format!("{name}:x:{id}:{id}::{home}:/bin/sh\n"))),
@@ -103,6 +108,8 @@ pub(crate) struct Base {
     revealed: RefCell<BTreeSet<PathBuf>>,
     /// The guests' paths of the files that were opened under another path than the host's.
     aliases: RefCell<BTreeMap<PathBuf, PathBuf>>,
+    /// The host's path of each opened file, by the real file that holds its content.
+    origins: RefCell<BTreeMap<PathBuf, PathBuf>>,
     boot_folders: OnceCell<BTreeSet<PathBuf>>,
 }
 
@@ -115,14 +122,19 @@ impl Base {
             observer: Rc::clone(observer),
             revealed: RefCell::default(),
             aliases: RefCell::default(),
+            origins: RefCell::default(),
             boot_folders: OnceCell::new(),
         }
+    }
+
+    pub(crate) fn host(&self) -> Host {
+        self.project.get().map(|project| project.host.clone()).unwrap_or_default()
     }
 
     /// Reveals the whole entry of a private folder in which a path lies. A program needs the libraries beside it.
     pub(crate) fn reveal(&self, path: &Path) {
         let is_private = |folder: &Path| PRIVATE_FOLDERS.iter().any(|private| folder == Path::new(private));
-        for path in path.canonicalize().ok().as_deref().into_iter().chain([path]) {
+        for path in self.host().resolve(path).ok().as_deref().into_iter().chain([path]) {
             let entry = path.ancestors().find(|entry| entry.parent().is_some_and(is_private));
             self.revealed.borrow_mut().extend(entry.map(Path::to_owned));
         }
@@ -132,6 +144,11 @@ impl Base {
     pub(crate) fn disguise(&self, real: &Path) -> PathBuf {
         let in_project = || self.project.get()?.disguise(real);
         self.aliases.borrow().get(real).cloned().or_else(in_project).unwrap_or_else(|| real.to_owned())
+    }
+
+    /// The path that a guest may see in place of a name in its real memory map.
+    pub(crate) fn mapped_path(&self, name: &Path) -> PathBuf {
+        self.disguise(self.origins.borrow().get(name).map_or(name, PathBuf::as_path))
     }
 
     fn in_project<'a>(&'a self, path: &'a Path) -> Option<(&'a Project, ProjectPath<'a>)> {
@@ -190,35 +207,35 @@ impl Base {
     /// The machine's user owns each file, as a server owns the folders that its package has made.
     fn of_host(&self, path: &Path, real: PathBuf) -> nix::Result<BaseFile> {
         let in_project = self.in_project(path).map(|(_, within)| within);
-        let metadata = match fs::symlink_metadata(&real) {
+        let status = match self.host().status(&real) {
             // The folder of a built-in scenario does not exist.
-            Err(_) if in_project.as_ref().is_some_and(ProjectPath::is_ancestor) => fs::metadata("/"),
+            Err(_) if in_project.as_ref().is_some_and(ProjectPath::is_ancestor) => {
+                self.host().status("/".as_ref())
+            }
             found => found,
         };
-        let metadata = metadata.map_err(host_errno)?;
-        let kind = match metadata.mode() & libc::S_IFMT {
-            libc::S_IFREG => FileKind::Regular,
-            libc::S_IFDIR => FileKind::Folder,
-            libc::S_IFLNK => FileKind::Link(self.disguise(&fs::read_link(&real).map_err(host_errno)?).into()),
-            // Sockets, pipes and devices lead to processes and hardware of the host.
-            _ => return Err(Errno::ENOENT),
+        let status = status.map_err(host_errno)?;
+        let is_folder = status.kind == EntryKind::Folder;
+        let kind = match status.target() {
+            Some(target) => FileKind::Link(self.disguise(target).into()),
+            None if is_folder => FileKind::Folder,
+            None => FileKind::Regular,
         };
         // A copy of a project has other times, and the modes of another umask. But Python compares a file's time
         // with its cache, and would compile an installed library at each start.
         let is_copy = in_project.is_some() && !path.to_string_lossy().contains("/lib/python");
-        let mode = match (is_copy, metadata.mode() & libc::S_IXUSR) {
+        let mode = match (is_copy, status.mode & libc::S_IXUSR) {
             (true, 0) => 0o644,
             (true, _) => 0o755,
-            (false, _) => metadata.mode() & 0o1777,
+            (false, _) => status.mode & 0o1777,
         };
-        // A folder's time and size change with unrelated files.
-        let has_fixed_time = is_copy || metadata.is_dir();
+        let has_fixed_time = is_copy || is_folder;
         let time =
-            if has_fixed_time { EPOCH_NANOS as i64 } else { metadata.mtime().saturating_mul(SECOND as i64) };
+            if has_fixed_time { EPOCH_NANOS as i64 } else { status.modified.saturating_mul(SECOND as i64) };
         Ok(BaseFile {
             path: path.to_owned(),
             attributes: attributes_of_user(kind, mode, time),
-            size: if metadata.is_dir() { PAGE_BYTES } else { metadata.size() },
+            size: if is_folder { PAGE_BYTES } else { status.size },
             is_read_only: in_project.is_some(),
             source: Source::Host(real),
         })
@@ -227,17 +244,16 @@ impl Base {
     /// The entries of a folder, each with its bits of `S_IFMT`.
     pub(super) fn list(&self, folder: &Path) -> nix::Result<BTreeMap<OsString, u32>> {
         let mut entries = BTreeMap::new();
-        if let Some(real) = self.on_host(folder).filter(|real| real.exists()) {
+        if let Some(real) = self.on_host(folder).filter(|real| self.host().status(real).is_ok()) {
             (self.observer)(Observation::HostPath(&real));
-            for entry in fs::read_dir(real).map_err(host_errno)?.flatten() {
-                let format = match entry.file_type().map_err(host_errno)? {
-                    kind if kind.is_dir() => libc::S_IFDIR,
-                    kind if kind.is_file() => libc::S_IFREG,
-                    kind if kind.is_symlink() => libc::S_IFLNK,
-                    _ => continue,
+            for (name, kind) in self.host().list(&real).map_err(host_errno)? {
+                let format = match kind {
+                    EntryKind::Folder => libc::S_IFDIR,
+                    EntryKind::Link => libc::S_IFLNK,
+                    _ => libc::S_IFREG,
                 };
-                if self.on_host(&folder.join(entry.file_name())).is_some() {
-                    entries.insert(entry.file_name(), format);
+                if self.on_host(&folder.join(&name)).is_some() {
+                    entries.insert(name, format);
                 }
             }
         }
@@ -256,8 +272,11 @@ impl Base {
     fn boot_folders(&self) -> &BTreeSet<PathBuf> {
         self.boot_folders.get_or_init(|| {
             let mut folders = BTreeSet::new();
-            for entry in fs::read_dir(BOOT_RULES).into_iter().flatten().flatten() {
-                for line in fs::read_to_string(entry.path()).unwrap_or_default().lines() {
+            let host = self.host();
+            let rules = Path::new(BOOT_RULES);
+            let read = |name| io::read_to_string(host.open(&host.resolve(&rules.join(name))?)?);
+            for (name, _) in host.resolve(rules).and_then(|folder| host.list(&folder)).unwrap_or_default() {
+                for line in read(name).unwrap_or_default().lines() {
                     let mut fields = line.split_whitespace();
                     let (Some("d" | "D"), Some(path)) = (fields.next(), fields.next()) else { continue };
                     let path = Path::new(path.strip_prefix("/var").unwrap_or(path));
@@ -272,6 +291,9 @@ impl Base {
     pub(super) fn note_use(&self, file: &BaseFile) {
         let Source::Host(real) = &file.source else { return };
         (self.observer)(Observation::HostPath(real));
+        if let Ok(content) = self.host().content_path(real) {
+            self.origins.borrow_mut().insert(content, real.clone());
+        }
         if *real != file.path {
             self.aliases.borrow_mut().insert(real.clone(), file.path.clone());
         }
@@ -280,7 +302,7 @@ impl Base {
     /// A real file with the content. Callers close it at once, so that the host's limit on descriptors does not show.
     pub(super) fn open(&self, file: &BaseFile) -> nix::Result<File> {
         match &file.source {
-            Source::Host(real) => File::open(real).map_err(host_errno),
+            Source::Host(real) => self.host().open(real).map_err(host_errno),
             Source::Text(text) => {
                 let real = File::from(memfd_create("text", MFdFlags::MFD_CLOEXEC)?);
                 real.write_all_at(text.as_bytes(), 0).map_err(host_errno)?;

@@ -17,6 +17,7 @@ use super::{Caller, Entry, ListedEntry, LockOwner, SDK_FILE, Storage, StoredFile
 use crate::changes::Changes;
 use crate::kernel::Kernel;
 use crate::procfs::{Device, KernelFile};
+use crate::random::RandomStreams;
 
 /// A file, folder or device that a guest has opened.
 pub(crate) struct OpenFile {
@@ -219,7 +220,13 @@ impl OpenFile {
         Ok(bytes)
     }
 
-    pub(crate) async fn read(&self, kernel: &Kernel, offset: u64, len: usize) -> nix::Result<Vec<u8>> {
+    pub(crate) async fn read(
+        &self,
+        kernel: &Kernel,
+        random: &RandomStreams,
+        offset: u64,
+        len: usize,
+    ) -> nix::Result<Vec<u8>> {
         if (offset as i64) < 0 {
             return Err(Errno::EINVAL);
         }
@@ -237,7 +244,7 @@ impl OpenFile {
                 }
                 text.iter().flatten().skip(offset as usize).take(len).copied().collect()
             }
-            Content::Device(device) => device.read(kernel, len),
+            Content::Device(device) => device.read(random, len),
             Content::Folder(_) => return Err(Errno::EISDIR),
             Content::PathOnly => return Err(Errno::EBADF),
         };

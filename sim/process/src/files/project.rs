@@ -5,6 +5,8 @@
 
 use std::path::{Component, Path, PathBuf};
 
+use bundle::Host;
+
 /// The path under which guests see the [`Project`].
 pub const HERE: &str = "/run/seedbed/3/2/1/here";
 /// The highest folder that stands for one of the host. The host's `/run` is hidden, so this hides nothing more.
@@ -16,6 +18,8 @@ const DESCENT: [&str; 4] = ["3", "2", "1", "here"];
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Project {
+    /// All files of the base come from this host, also those outside the folder.
+    pub(super) host: Host,
     folder: PathBuf,
 }
 
@@ -49,10 +53,9 @@ impl<'a> ProjectPath<'a> {
 
 impl Project {
     /// The project in a folder, however that is spelled. An empty path means the current folder.
-    pub fn new(folder: &Path) -> Self {
-        let folder = Path::new(".").join(folder);
+    pub fn new(host: &Host, folder: &Path) -> Self {
         // The folder of a built-in scenario does not exist.
-        Self { folder: folder.canonicalize().unwrap_or(folder) }
+        Self { host: host.clone(), folder: host.resolve(folder).unwrap_or_else(|_| host.absolute(folder)) }
     }
 
     /// The guests' path of a file, given its path from the project's folder.

@@ -66,7 +66,7 @@ const FILES: &[(&str, Line)] = &[
     ("/proc/sys/fs/nr_open", |_| DESCRIPTORS_MAX.to_string()),
     ("/proc/sys/kernel/hostname", |kernel| kernel.files.base.host_names.of(&kernel.node)),
     ("/proc/sys/kernel/random/boot_id", |kernel| uuid(kernel.boot_id)),
-    ("/proc/sys/kernel/random/uuid", |kernel| uuid(kernel.random_bytes())),
+    ("/proc/sys/kernel/random/uuid", |kernel| uuid(kernel.random.bytes())),
     ("/proc/sys/kernel/threads-max", |_| THREADS_MAX.to_string()),
     ("/proc/sys/net/core/somaxconn", |_| BACKLOG_MAX.to_string()),
     ("/proc/sys/net/ipv4/ip_local_port_range", |_| {

@@ -17,6 +17,7 @@ pub(crate) use self::process::RESIDENT_BYTES;
 use crate::descriptor::Description;
 use crate::files::{Caller, Entry};
 use crate::kernel::Kernel;
+use crate::random::RandomStreams;
 use crate::thread::Thread;
 
 type Render = Rc<dyn Fn(&Kernel) -> nix::Result<Vec<u8>>>;
@@ -79,10 +80,10 @@ impl Device {
         }
     }
 
-    pub(crate) fn read(self, kernel: &Kernel, len: usize) -> Vec<u8> {
+    pub(crate) fn read(self, random: &RandomStreams, len: usize) -> Vec<u8> {
         let mut bytes = vec![0; if self == Self::Null { 0 } else { len }];
         if matches!(self, Self::Random | Self::UnblockedRandom) {
-            kernel.fill_random(&mut bytes);
+            random.fill(&mut bytes);
         }
         bytes
     }

@@ -123,7 +123,7 @@ fn descriptor_details(descriptor: &Descriptor) -> KernelFile {
 fn line_of_map(kernel: &Kernel, region: &Region) -> String {
     let Region { addresses, rights, offset, name, .. } = region;
     let stored = kernel.mappings.mirrored_by(region).map(|mapped| mapped.entry.shown_path());
-    let name = stored.unwrap_or_else(|| kernel.files.base.disguise(name.as_ref()));
+    let name = stored.unwrap_or_else(|| kernel.files.base.mapped_path(name.as_ref()));
     format!(
         "{:08x}-{:08x} {rights} {offset:08x} 00:00 0 {}\n",
         addresses.start,
@@ -172,7 +172,7 @@ impl Task {
     }
 
     fn regions(&self) -> Vec<Region> {
-        self.thread.as_ref().map_or_else(Vec::new, |thread| thread.tracee.regions())
+        self.thread.as_ref().map_or_else(Vec::new, |thread| thread.tracee.shown_regions())
     }
 
     fn virtual_bytes(&self) -> u64 {

@@ -2,7 +2,7 @@
 //!
 //! The layout is that of elf(5). The notes are those that Linux writes in `fs/binfmt_elf.c`.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -69,7 +69,7 @@ pub(crate) fn write(file: &File, threads: &[(i32, &Tracee)]) -> io::Result<()> {
     mappings.retain(|region| region.allows(libc::PROT_READ));
     let statuses = threads.iter().map(|(id, it)| note(libc::NT_PRSTATUS, &status(*id, it.registers.get())));
     // The auxiliary values tell `gdb` where the program lies. From there it finds the libraries.
-    let auxiliary = note(libc::NT_AUXV, &fs::read(first.proc_entry("auxv"))?);
+    let auxiliary = note(libc::NT_AUXV, bytemuck::cast_slice(&first.auxiliary_values.borrow()));
     let notes = Vec::from_iter(statuses.chain([auxiliary]).flatten());
 
     let offset = elf::headers_len(1 + mappings.len());
@@ -85,7 +85,7 @@ pub(crate) fn write(file: &File, threads: &[(i32, &Tracee)]) -> io::Result<()> {
         segments.push(Segment { kind: libc::PT_LOAD, flags, offset, address, len, align: PAGE_BYTES });
         offset += len;
     }
-    file.write_all_at(&[elf::headers(libc::ET_CORE, &segments), notes].concat(), 0)?;
+    file.write_all_at(&[elf::headers(libc::ET_CORE, 0, &segments), notes].concat(), 0)?;
     file.set_len(offset)
 }
 

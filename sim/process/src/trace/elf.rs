@@ -1,4 +1,4 @@
-//! The parts of elf(5) that both the vDSO and a core file need.
+//! The parts of elf(5) that programs, the vDSO and core files need.
 
 use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::libc;
@@ -6,18 +6,18 @@ use nix::libc;
 /// `Elf64_Ehdr` of `include/uapi/linux/elf.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
-struct FileHeader {
-    identity: [u8; 16],
-    kind: u16,
-    machine: u16,
+pub(super) struct FileHeader {
+    pub(super) identity: [u8; 16],
+    pub(super) kind: u16,
+    pub(super) machine: u16,
     version: u32,
-    entry: u64,
-    segments_at: u64,
+    pub(super) entry: u64,
+    pub(super) segments_at: u64,
     sections_at: u64,
     flags: u32,
     header_bytes: u16,
-    segment_header_bytes: u16,
-    segments: u16,
+    pub(super) segment_header_bytes: u16,
+    pub(super) segments: u16,
     section_header_bytes: u16,
     sections: u16,
     names_section: u16,
@@ -27,15 +27,15 @@ const _: () = assert!(size_of::<FileHeader>() == size_of::<libc::Elf64_Ehdr>());
 /// `Elf64_Phdr` of `include/uapi/linux/elf.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
-struct SegmentHeader {
-    kind: u32,
-    flags: u32,
-    offset: u64,
-    address: u64,
+pub(super) struct SegmentHeader {
+    pub(super) kind: u32,
+    pub(super) flags: u32,
+    pub(super) offset: u64,
+    pub(super) address: u64,
     physical_address: u64,
-    file_bytes: u64,
-    memory_bytes: u64,
-    align: u64,
+    pub(super) file_bytes: u64,
+    pub(super) memory_bytes: u64,
+    pub(super) align: u64,
 }
 const _: () = assert!(size_of::<SegmentHeader>() == size_of::<libc::Elf64_Phdr>());
 
@@ -56,12 +56,13 @@ pub(super) fn headers_len(segments: usize) -> u64 {
 }
 
 /// The start of a file for x86-64 without sections: its header, and then those of its segments.
-pub(super) fn headers(file_kind: u16, segments: &[Segment]) -> Vec<u8> {
+pub(super) fn headers(file_kind: u16, entry: u64, segments: &[Segment]) -> Vec<u8> {
     let header = FileHeader {
         identity: *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0",
         kind: file_kind,
         machine: libc::EM_X86_64,
         version: libc::EV_CURRENT,
+        entry,
         segments_at: size_of::<FileHeader>() as u64,
         header_bytes: size_of::<FileHeader>() as u16,
         segment_header_bytes: size_of::<SegmentHeader>() as u16,

@@ -34,6 +34,12 @@ impl Region {
         })
     }
 
+    fn continues(&self, earlier: &Self) -> bool {
+        self.addresses.start == earlier.addresses.end
+            && (&self.rights, self.inode, &self.name) == (&earlier.rights, earlier.inode, &earlier.name)
+            && (self.inode == 0 || self.offset == earlier.offset_of(earlier.addresses.end))
+    }
+
     /// Its rights, as `mprotect` takes them.
     pub(crate) fn protection(&self) -> i32 {
         let flag = |letter, flag| if self.rights.contains(letter) { flag } else { 0 };
@@ -70,5 +76,18 @@ impl Tracee {
     pub(crate) fn regions(&self) -> Vec<Region> {
         let text = fs::read(self.proc_entry("maps")).unwrap_or_default();
         String::from_utf8_lossy(&text).lines().filter_map(Region::parse).collect()
+    }
+
+    /// The regions as a guest may see them. Kernels differ in which neighbours they merge, so all are merged.
+    pub(crate) fn shown_regions(&self) -> Vec<Region> {
+        let mut shown: Vec<Region> = Vec::new();
+        // Only some kernels have this page.
+        for region in self.regions().into_iter().filter(|region| region.name != "[vsyscall]") {
+            match shown.last_mut() {
+                Some(last) if region.continues(last) => last.addresses.end = region.addresses.end,
+                _ => shown.push(region),
+            }
+        }
+        shown
     }
 }

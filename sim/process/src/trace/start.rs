@@ -1,6 +1,6 @@
 //! New guests: the first process of a command, clones, and the image after `exec`.
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::fs::File;
 use std::io;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -17,11 +17,11 @@ use nix::unistd::Pid;
 use seccompiler::sock_filter;
 use syscalls::Sysno;
 
+use super::image::Image;
 use super::page::{PAGE_ADDRESS, SCRATCH_BYTES, SharedPage, VDSO_AT};
 use super::tracee::{SYSCALL_BYTES, Tracee, path_for_guests};
-use super::{sys, vdso};
+use super::{can_hide_rdrand, sys, vdso};
 use crate::abi::{Ptr, SignalEvent, TimeStruct as _, TimerSetting, Timespec};
-use crate::credentials::USER_ID;
 
 /// The stack limit decides where the kernel puts mappings, so it must not depend on the user's shell.
 pub(crate) const STACK_BYTES: u64 = 8 << 20;
@@ -53,41 +53,22 @@ struct FilterInstruction {
 }
 const _: () = assert!(size_of::<FilterInstruction>() == size_of::<libc::sock_filter>());
 
-/// An entry of the auxiliary vector, as `create_elf_tables` in `fs/binfmt_elf.c` writes it.
-#[derive(Clone, Copy, Pod, Zeroable)]
-#[repr(C)]
-struct AuxiliaryValue {
-    kind: u64,
-    value: u64,
-}
-
-/// A binary that is about to run.
-pub(crate) struct Image<'a> {
-    pub(crate) file: &'a File,
-    /// Its `AT_EXECFN`.
-    pub(crate) path: &'a OsStr,
-    /// The words that replace the first argument, if there are any.
-    pub(crate) prefix: &'a [OsString],
-    /// Its `AT_RANDOM`.
-    pub(crate) random: [u8; 16],
-}
-
 impl Image<'_> {
     /// The kernel copies a program's path onto the new stack, so its length must not depend on the host.
-    fn path_bytes(&self) -> usize {
+    pub(super) fn path_bytes(&self) -> usize {
         /// No path of a descriptor in `/proc` is longer.
         const REAL_BYTES_MAX: usize = 32;
         self.path.len().max(REAL_BYTES_MAX)
     }
 
-    /// The path by which the real kernel finds it. Slashes pad it.
-    fn real_path(&self) -> OsString {
-        format!("{:/>1$}", path_for_guests(self.file), self.path_bytes()).into()
+    /// The path by which the real kernel finds its stub. Slashes pad it.
+    fn real_path(&self, stub: &File) -> OsString {
+        format!("{:/>1$}", path_for_guests(stub), self.path_bytes()).into()
     }
 
-    /// A command that runs it, without further arguments.
-    pub(crate) fn command(&self) -> Command {
-        let mut command = Command::new(self.real_path());
+    /// A command that runs its stub, without further arguments.
+    fn command(&self, stub: &File) -> Command {
+        let mut command = Command::new(self.real_path(stub));
         match self.prefix.split_first() {
             Some((first, rest)) => command.arg0(first).args(rest),
             None => command.arg0(self.path),
@@ -97,13 +78,16 @@ impl Image<'_> {
 }
 
 impl Tracee {
-    /// Starts the [command](Image::command) of an image, and leaves it stopped before its first instruction.
+    /// Starts an image, and leaves it stopped before its first instruction. `equip` adds arguments and variables.
     pub(crate) fn spawn(
-        mut command: Command,
         image: &Image<'_>,
+        equip: impl FnOnce(&mut Command),
         filter: &[sock_filter],
         page: Rc<SharedPage>,
     ) -> io::Result<Self> {
+        let stub = image.stub()?;
+        let mut command = image.command(&stub);
+        equip(command.env_clear().current_dir("/"));
         // A group of its own keeps the terminal's signals away.
         command.process_group(0).stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         sys::start_traced(&mut command);
@@ -115,8 +99,10 @@ impl Tracee {
             | Options::PTRACE_O_TRACECLONE
             | Options::PTRACE_O_TRACEFORK
             | Options::PTRACE_O_TRACEEXEC;
-        let prepared =
-            ptrace::setoptions(process, options).and_then(|()| this.prepare_image(image, Some(filter)));
+        // The process has inherited the signal mask of Seedbed's own parent.
+        let prepared = ptrace::setoptions(process, options)
+            .and_then(|()| this.set_blocked_signals(0))
+            .and_then(|()| this.prepare_image(image, Some(filter)));
         if prepared.is_err() {
             this.kill_process();
             this.reap();
@@ -132,7 +118,8 @@ impl Tracee {
         environment: u64,
     ) -> nix::Result<()> {
         let start = self.page.stage(&[]);
-        let mut staged = image.real_path().into_vec();
+        let stub = image.stub()?;
+        let mut staged = image.real_path(&stub).into_vec();
         staged.push(0);
         if !image.prefix.is_empty() {
             let mut addresses = Vec::new();
@@ -178,31 +165,32 @@ impl Tracee {
         // The child has inherited the arguments of the injected call, but relies on those of the guest's own.
         let user_regs_struct { rsp, fs_base, .. } = child.registers.get();
         child.registers.set(user_regs_struct { rsp, fs_base, ..self.registers.get() });
+        child.auxiliary_values.replace(self.auxiliary_values.borrow().clone());
         if !is_thread {
             child.start_watchdog()?;
         }
         child.finish(0).map(|()| child)
     }
 
-    /// Gives a fresh image the shared page, our vDSO and repeatable auxiliary values.
+    /// Turns a stub that has just started into its image.
     /// Only the first image needs the seccomp filter. Later ones inherit it.
     fn prepare_image(&self, image: &Image<'_>, filter: Option<&[sock_filter]>) -> nix::Result<()> {
         let entry = ptrace::getregs(self.thread)?;
-        // The image has made no call yet, so it borrows the instruction for ours.
-        let code = entry.rip as ptrace::AddressType;
-        let original = ptrace::read(self.thread, code)?;
-        ptrace::write(self.thread, code, 0x050f)?;
+        // The stub's instruction makes our calls, until our vDSO is there.
         self.registers.set(user_regs_struct { rip: entry.rip + SYSCALL_BYTES, ..entry });
         self.map_page(entry.rsp)?;
+        self.borrow_instruction();
+        self.unmap_real_vdso();
+        let placement = self.map_image(image)?;
+        if can_hide_rdrand() {
+            self.call(Sysno::arch_prctl, [ARCH_SET_CPUID, 0, 0, 0, 0, 0])?;
+        }
+        self.start_watchdog()?;
         if let Some(filter) = filter {
             self.install_filter(filter)?;
         }
-        // Some processors cannot fault on CPUID. Their guests may then use RDRAND, and a run may not repeat.
-        let _ = self.call(Sysno::arch_prctl, [ARCH_SET_CPUID, 0, 0, 0, 0, 0]);
-        self.start_watchdog()?;
-        ptrace::write(self.thread, code, original)?;
-        self.registers.set(entry);
-        self.replace_auxiliary_values(entry.rsp, image)?;
+        let rsp = self.write_stack(entry.rsp, image, &placement)?;
+        self.registers.set(user_regs_struct { rip: placement.first_instruction, rsp, ..entry });
         self.finish(0)
     }
 
@@ -247,32 +235,5 @@ impl Tracee {
         let period = Timespec::from_nanos(WATCHDOG_PERIOD.as_nanos() as u64);
         let setting_at = self.page.stage(bytes_of(&TimerSetting { period, value: period }));
         self.call(Sysno::timer_settime, [id as u64, 0, setting_at, 0, 0, 0]).map(drop)
-    }
-
-    /// The initial stack holds the count of arguments, the arguments, the environment and then the auxiliary vector
-    /// (System V ABI for AMD64, figure 3.9).
-    fn replace_auxiliary_values(&self, stack: u64, image: &Image<'_>) -> nix::Result<()> {
-        let arguments: u64 = self.load(Ptr::new(stack))?;
-        let mut at = stack + 8 * (arguments + 2);
-        while self.load(Ptr::<u64>::new(at))? != 0 {
-            at += 8;
-        }
-        for entry in (at + 8..).step_by(size_of::<AuxiliaryValue>()).map(Ptr::new) {
-            let AuxiliaryValue { kind, value } = self.load(entry)?;
-            let replace = |value| self.store(entry, AuxiliaryValue { kind, value });
-            match kind {
-                libc::AT_NULL => break,
-                libc::AT_RANDOM => self.write(value, &image.random)?,
-                libc::AT_EXECFN => {
-                    let mut path = image.path.as_bytes().to_vec();
-                    path.resize(image.path_bytes(), 0);
-                    self.write(value, &path)?;
-                }
-                libc::AT_SYSINFO_EHDR => replace(PAGE_ADDRESS + VDSO_AT)?,
-                libc::AT_UID | libc::AT_EUID | libc::AT_GID | libc::AT_EGID => replace(USER_ID.into())?,
-                _ => {}
-            }
-        }
-        Ok(())
     }
 }

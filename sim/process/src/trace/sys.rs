@@ -114,19 +114,29 @@ pub(crate) fn raise_descriptor_limit() -> nix::Result<()> {
     setrlimit(Resource::RLIMIT_NOFILE, hard, hard)
 }
 
+/// The soft limits of a real process, as far as the host's hard ones allow. Those of the user's shell must not show.
+const REAL_LIMITS: [(Resource, u64); 7] = [
+    (Resource::RLIMIT_STACK, STACK_BYTES),
+    (Resource::RLIMIT_CORE, 0),
+    (Resource::RLIMIT_AS, libc::RLIM_INFINITY),
+    (Resource::RLIMIT_DATA, libc::RLIM_INFINITY),
+    (Resource::RLIMIT_CPU, libc::RLIM_INFINITY),
+    (Resource::RLIMIT_NPROC, libc::RLIM_INFINITY),
+    (Resource::RLIMIT_SIGPENDING, libc::RLIM_INFINITY),
+];
+
 /// Makes a command start traced and with fixed addresses. It dies with the thread that starts it.
 pub(super) fn start_traced(command: &mut Command) {
     let prepare = || {
-        let (_, hard) = getrlimit(Resource::RLIMIT_STACK)?;
-        let stack = libc::rlimit { rlim_cur: STACK_BYTES, rlim_max: hard.max(STACK_BYTES) };
-        let core = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-        // SAFETY: the only pointers are to the two limits, which outlive the calls.
+        for (resource, wanted) in REAL_LIMITS {
+            let (_, hard) = getrlimit(resource)?;
+            setrlimit(resource, wanted.min(hard), hard)?;
+        }
+        // SAFETY: all arguments are numbers.
         let has_failed = unsafe {
             libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as usize) < 0
                 || libc::prctl(libc::PR_SET_NO_NEW_PRIVS, 1_usize, 0_usize, 0_usize, 0_usize) < 0
                 || libc::personality(libc::ADDR_NO_RANDOMIZE as _) < 0
-                || libc::setrlimit(libc::RLIMIT_STACK, &raw const stack) < 0
-                || libc::setrlimit(libc::RLIMIT_CORE, &raw const core) < 0
                 || libc::ptrace(libc::PTRACE_TRACEME, 0, 0_usize, 0_usize) < 0
                 || libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as usize) < 0
         };

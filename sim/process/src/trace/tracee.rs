@@ -17,6 +17,7 @@ use nix::unistd::Pid;
 use syscalls::Sysno;
 
 use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
+use super::stack::AuxiliaryValue;
 use super::sys::{self, Until};
 use super::{cpu, vdso};
 use crate::abi::{Limit, Ptr, SignalRecord};
@@ -46,6 +47,8 @@ pub(crate) struct Tracee {
     pub(super) page: Rc<SharedPage>,
     /// The registers at the thread's own latest stop. Injected calls change the real ones, but not these.
     pub(super) registers: Cell<user_regs_struct>,
+    /// Those of its image. The real kernel knows only those of the stub.
+    pub(super) auxiliary_values: RefCell<Vec<AuxiliaryValue>>,
     /// The thread is stopped before a call, which would run if it resumed. Otherwise it is stopped after one.
     is_at_entry: Cell<bool>,
     /// The signal that is pending in the real kernel, and the record that its handler must see.
@@ -61,8 +64,8 @@ impl Tracee {
             return Err(Errno::ESRCH);
         }
         let registers = Cell::new(ptrace::getregs(thread)?);
-        let (is_at_entry, sent_signal, is_reaped) = Default::default();
-        Ok(Self { process, thread, page, registers, is_at_entry, sent_signal, is_reaped })
+        let (auxiliary_values, is_at_entry, sent_signal, is_reaped) = Default::default();
+        Ok(Self { process, thread, page, registers, auxiliary_values, is_at_entry, sent_signal, is_reaped })
     }
 
     /// Resumes the thread until its next stop, and returns the status.
@@ -292,11 +295,24 @@ impl Tracee {
 
     /// Runs `mmap` on one of the supervisor's files. The descriptor in `arguments` is ignored.
     pub(crate) fn map(&self, file: &File, is_writable: bool, mut arguments: [u64; 6]) -> nix::Result<u64> {
+        self.with_descriptor(file, is_writable, |descriptor| {
+            arguments[4] = descriptor;
+            self.mmap(arguments)
+        })
+    }
+
+    /// Lends the process a real descriptor of one of the supervisor's files.
+    pub(super) fn with_descriptor<T>(
+        &self,
+        file: &File,
+        is_writable: bool,
+        work: impl FnOnce(u64) -> nix::Result<T>,
+    ) -> nix::Result<T> {
         let path = path_for_guests(file) + "\0";
-        arguments[4] = self.open(self.page.stage(path.as_bytes()), is_writable)?;
-        let mapped = self.call(Sysno::mmap, arguments);
-        self.call(Sysno::close, [arguments[4], 0, 0, 0, 0, 0])?;
-        mapped
+        let descriptor = self.open(self.page.stage(path.as_bytes()), is_writable)?;
+        let result = work(descriptor);
+        self.call(Sysno::close, [descriptor, 0, 0, 0, 0, 0])?;
+        result
     }
 
     pub(super) fn open(&self, path: u64, is_writable: bool) -> nix::Result<u64> {

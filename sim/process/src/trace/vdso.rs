@@ -82,7 +82,7 @@ pub(super) fn image() -> Vec<u8> {
         segment(libc::PT_LOAD, libc::PF_R | libc::PF_X, 0, BYTES, BYTES),
         segment(libc::PT_DYNAMIC, libc::PF_R, DYNAMIC_AT, HASH_AT - DYNAMIC_AT, 8),
     ];
-    let mut image = elf::headers(libc::ET_DYN, &segments);
+    let mut image = elf::headers(libc::ET_DYN, 0, &segments);
     let dynamic = [
         DynamicEntry { tag: DT_HASH, value: HASH_AT },
         DynamicEntry { tag: DT_STRTAB, value: NAMES_AT },

@@ -55,6 +55,7 @@ fn share(context: &RunContext, trace: Option<TraceSink>) -> RunContext {
         recorder: context.recorder.clone(),
         coverage: context.coverage.clone(),
         cores: context.cores.clone(),
+        shell: context.shell.clone(),
         functions: context.functions.clone(),
         reached: Rc::clone(&context.reached),
         ..*context

@@ -1,58 +1,28 @@
 //! Checks the real machine before a run.
 
-use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
-use std::rc::Rc;
 
-use contract::{NodeId, Seed, Time};
-use process::{Command, DATA, Exit, Linux, MappedFiles, StartError};
-use program::{Machine, Packet, Shared};
-use sim::{World, WorldConfig};
+use process::{Command, DATA};
 
+use super::HostFacts;
 use crate::RunSpec;
 use crate::services::expansion::Expander;
 
-/// The facts of a host that can run commands.
-#[non_exhaustive]
-pub struct HostFacts {
-    /// Its processor.
-    pub cpu_model: String,
-    /// Whether guests can be kept from using `RDRAND`.
-    pub hides_rdrand: bool,
-    /// The version of the Linux that commands see.
-    pub linux_version: u32,
-}
-
-/// Supervises `true` to its end.
+/// Supervises a tiny program.
 ///
 /// # Errors
 /// The kernel's refusal. A container gives `PermissionDenied` or `Unsupported`.
 pub fn examine_host() -> io::Result<HostFacts> {
-    let (world, node) =
-        (World::<Packet>::new(&WorldConfig { nodes: 1, ..WorldConfig::default() }), NodeId(1));
-    let exit = Rc::new(RefCell::new(None));
-    let shared = Rc::clone(&exit);
-    Machine::start(&Shared::new(Seed(0), 1, 0), node.into(), world.env(node), None).run(async move {
-        let supervise = async {
-            let linux = Linux::boot(Rc::new(|_| {}), MappedFiles::default())?;
-            Ok(linux.spawn(&Command::new("true", [""; 0]))?.wait().await)
-        };
-        shared.replace(Some(supervise.await));
-    });
-    while world.next(Time::FAR).is_some() {}
-    match exit.take() {
-        Some(Ok(Exit::Status(0))) => Ok(HostFacts {
-            cpu_model: process::cpu_model(),
-            hides_rdrand: process::can_hide_rdrand(),
-            linux_version: process::LINUX_VERSION,
-        }),
-        Some(Ok(exit)) => Err(io::Error::other(format!("a supervised `true` {exit}"))),
-        Some(Err(StartError::Host(error))) => Err(error),
-        Some(Err(other)) => Err(io::Error::other(other)),
-        None => Err(io::Error::other("a supervised `true` died")),
-    }
+    process::check_tracing()?;
+    Ok(HostFacts {
+        cpu_model: process::cpu_model(),
+        hides_rdrand: process::can_hide_rdrand(),
+        missing_cpu_features: process::missing_cpu_features(),
+        kernel: std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim().to_owned(),
+        linux_version: process::LINUX_VERSION,
+    })
 }
 
 /// The first program of a run that this machine lacks, and that is none of the scenario's `files`.
@@ -63,7 +33,10 @@ pub fn missing_program(spec: &RunSpec) -> Option<String> {
     let is_given = |command: &Command| {
         command.program.contains('/') && given.contains(&Path::new(DATA).join(&command.program))
     };
-    let missing = expander.host_commands().into_iter().find(|it| !is_given(it) && it.locate().is_err());
+    let missing = expander
+        .host_commands()
+        .into_iter()
+        .find(|it| !is_given(it) && it.locate_on(&expander.commands.host).is_err());
     missing.map(|command| command.program)
 }
 

@@ -20,8 +20,8 @@ mod supervisor;
 use checker::models::AnyModel;
 
 pub use self::supervised::{
-    HostFacts, check_pattern, check_test_folder, examine_host, guest_cpu_time, missing_program, named_files,
-    run, run_with_setup,
+    check_pattern, check_test_folder, examine_host, guest_cpu_time, missing_program, named_files, run,
+    run_with_setup,
 };
 use crate::services::model::Service;
 pub use crate::services::template::{
@@ -41,6 +41,21 @@ pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
 } else {
     Some("this build lacks the feature `commands`")
 };
+
+/// The facts of a host that can run commands.
+#[non_exhaustive]
+pub struct HostFacts {
+    /// Its processor.
+    pub cpu_model: String,
+    /// Whether the processor traps `CPUID`. Otherwise code that a guest generates sees the real one, with `RDRAND`.
+    pub hides_rdrand: bool,
+    /// The features of the guests' processor that it lacks.
+    pub missing_cpu_features: Vec<&'static str>,
+    /// The release of its own kernel.
+    pub kernel: String,
+    /// The version of the Linux that commands see.
+    pub linux_version: u32,
+}
 
 /// Checks commands that did not come from a scenario, such as those of a replay.
 ///

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use super::attempts::{Attempt, until_no_new_loop};
 use super::evidence::Evidence;
-pub use super::host::{HostFacts, examine_host, missing_program, named_files};
+pub use super::host::{examine_host, missing_program, named_files};
 use super::supervisor::ServiceSupervisor;
 use crate::history::models::call_check;
 use crate::programs::{self, States, Testbed};
@@ -65,6 +65,7 @@ fn supervise(
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
     let output = OutputLog::new(commands, context.keep_disks, context.recorder.clone());
     let cores = context.cores.clone();
+    let shell = context.shell.clone();
     let functions = context.functions.clone();
     let (extended, more_machines) = protocol::extend_world(spec.clone());
     let mut harness = Harness::new(&extended, context, more_machines, program::who_runs);
@@ -104,6 +105,7 @@ fn supervise(
         console: protocol.clone().and_then(Protocol::console),
         served: spec.served_nodes(),
         cores,
+        shell,
     });
     let setup = |bed: &mut Testbed| {
         if commands.output.converges {
@@ -126,6 +128,7 @@ fn supervise(
     let mut result = programs::run_on(harness, &setup, FailureModel::MINORITY, exceeded)?;
 
     let mut guests = GuestReport { output: deployment.output.take_kept(), ..deployment.report.take() };
+    guests.host = commands.host.clone();
     guests.stalls = deployment.stalls.borrow().stalls(result.report.simulated);
     guests.busy_loops.clone_from(&spec.busy_loops);
     let was_to_stall = spec.faults().any(|fault| fault.action.kind.stalls_threads() && !is_of_swarm(fault));
@@ -144,7 +147,8 @@ fn supervise(
         protocol.report(&mut records.borrow_mut(), &mut guests);
     }
     result.guests = Some(guests);
-    Ok((result, deployment.new_loop.take()))
+    // Another attempt would open the shell again.
+    Ok((result, deployment.new_loop.take().filter(|_| supervisor.shell.is_none())))
 }
 
 fn add_clients(bed: &mut Testbed, spec: &RunSpec, protocol: Rc<dyn Protocol>) {

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use contract::NodeId;
 use futures::future::LocalBoxFuture;
@@ -14,6 +15,8 @@ use crate::report::Ending;
 use crate::services::deployment::Deployment;
 use crate::services::lifecycle::Phase;
 use crate::services::node::{self, Console};
+use crate::services::shell::session;
+use crate::shell::Shell;
 use crate::suite::{Progress, Suite};
 
 pub(super) struct ServiceSupervisor {
@@ -24,6 +27,7 @@ pub(super) struct ServiceSupervisor {
     pub(super) served: Vec<NodeId>,
     /// See [`RunContext::cores`](crate::RunContext::cores).
     pub(super) cores: Option<PathBuf>,
+    pub(super) shell: Option<Arc<dyn Shell>>,
 }
 
 impl ServiceSupervisor {
@@ -130,6 +134,11 @@ impl Supervisor for ServiceSupervisor {
 
     fn end_stalls(&self, node: NodeId, id: u32) {
         self.deployment.end_stalls(node, id);
+    }
+
+    fn shell(&self) -> Option<(NodeId, LocalBoxFuture<'static, ()>)> {
+        let shell = self.shell.clone()?;
+        Some((shell.node(), Box::pin(session(Rc::clone(&self.deployment), shell))))
     }
 
     fn close(&self) {

@@ -4,22 +4,11 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::UNAVAILABLE;
+use super::{HostFacts, UNAVAILABLE};
 use crate::programs::Testbed;
 use crate::report::limit::{Ask, Unfinished};
 use crate::spec::CommandSpec;
 use crate::{RunContext, RunResult, RunSpec};
-
-/// The facts of a host that can run commands.
-#[non_exhaustive]
-pub struct HostFacts {
-    /// Its processor.
-    pub cpu_model: String,
-    /// Whether guests can be kept from using `RDRAND`.
-    pub hides_rdrand: bool,
-    /// The version of the Linux that commands see.
-    pub linux_version: u32,
-}
 
 /// Always fails.
 ///

@@ -4,6 +4,7 @@ use std::cell::Cell;
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::rc::Rc;
+use std::sync::Arc;
 
 use contract::kv::{Op, Ret};
 use contract::{ClientId, History, OpId, Time};
@@ -15,6 +16,7 @@ use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
 use crate::report::{Ending, Fired, GuestReport, NodeAnswers, Report, RunWarning};
+use crate::shell::Shell;
 use crate::watch::coverage::Coverage;
 
 /// Takes the lines of a trace.
@@ -38,6 +40,8 @@ pub struct RunContext {
     pub keep_disks: bool,
     /// An existing folder. It gets a core file of each process that a node's commands have at the end.
     pub cores: Option<PathBuf>,
+    /// Opens when a run of commands has ended. It alone changes the result, which is then undecided.
+    pub shell: Option<Arc<dyn Shell>>,
     /// Learns which functions of the nodes' commands run.
     pub functions: Option<FunctionCoverage>,
     /// The run ends undecided at this time, with no recovery and no final check.

@@ -127,6 +127,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             keep_history,
             keep_disks,
             cores: _,
+            shell: _,
             functions: _,
             stop_at,
             reached,
@@ -258,6 +259,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         };
         observe::end(&self.recorder, self.world.now(), last_line);
         let end = end.unwrap_or_else(|panic| Some(system.violation_of_panic(&panic).into()));
+        // The world goes on during a shell, so the history is no longer that of the run.
+        let end = if system.run_shell() { Some(EarlyStopReason::undecided(STOPPED)) } else { end };
         let ending = match end {
             Some(EarlyStopReason::Limit(limit)) => {
                 system.close();

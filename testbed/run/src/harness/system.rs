@@ -109,6 +109,11 @@ pub trait SystemUnderTest: FaultTarget {
         true
     }
 
+    /// Runs the user's [shell](crate::shell) after the end of the run. Returns whether there was one.
+    fn run_shell(&mut self) -> bool {
+        false
+    }
+
     /// Drops every callback that holds the world. Otherwise the world and its tasks would keep each other alive.
     fn close(&mut self) {}
 

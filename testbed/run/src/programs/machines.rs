@@ -2,10 +2,25 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
 
 use contract::{Address, WireSize};
+use futures::future::LocalBoxFuture;
 use program::{Machine, Packet};
-use sim::Event;
+use sim::{Event, World};
+
+/// The world of an isolated task advances in such steps.
+const STEP: Duration = Duration::from_millis(1);
+/// A machine counts as paused if its first sleep lasts this long.
+const WAKE_TIME_MAX: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum TaskState {
+    Asleep,
+    Running,
+    Ended,
+}
 
 #[derive(Default)]
 pub(super) struct LiveMachines {
@@ -16,6 +31,33 @@ pub(super) struct LiveMachines {
 }
 
 impl LiveMachines {
+    /// Runs a task to its end, while its machine gets only its own packets. One that is down or paused never starts it.
+    pub(super) fn run_in_isolation(
+        &self,
+        world: &World<Packet>,
+        address: Address,
+        task: LocalBoxFuture<'static, ()>,
+    ) {
+        let Some(machine) = self.by_address.borrow().get(&address).cloned() else { return };
+        let state = Rc::new(Cell::new(TaskState::Asleep));
+        let of_task = Rc::clone(&state);
+        machine.run(async move {
+            program::time::sleep(Duration::from_nanos(1)).await;
+            of_task.set(TaskState::Running);
+            task.await;
+            of_task.set(TaskState::Ended);
+        });
+        let deadline = world.now() + WAKE_TIME_MAX;
+        while state.get() == TaskState::Running || state.get() == TaskState::Asleep && world.now() < deadline
+        {
+            if let Some(Event::Message { to, from, message }) = world.next(world.now() + STEP)
+                && [to, from] == [address; 2]
+            {
+                machine.receive(from, message);
+            }
+        }
+    }
+
     pub(super) fn deliver(&self, event: Event<Packet>) {
         let machines = self.by_address.borrow();
         match event {

@@ -39,4 +39,6 @@ pub(crate) trait Supervisor {
 
     /// The run is over, and the machines still exist.
     fn close(&self);
+    /// The node and the task of the user's [shell](crate::shell), if the run has one.
+    fn shell(&self) -> Option<(NodeId, LocalBoxFuture<'static, ()>)>;
 }

@@ -230,6 +230,14 @@ impl SystemUnderTest for ProgramCluster {
         self.node_ids().map(state).collect()
     }
 
+    fn run_shell(&mut self) -> bool {
+        let Some((node, task)) = self.supervisor.as_ref().and_then(|supervisor| supervisor.shell()) else {
+            return false;
+        };
+        self.machines.run_in_isolation(&self.world, node.into(), task);
+        true
+    }
+
     fn close(&mut self) {
         self.supervisor.iter().for_each(|supervisor| supervisor.close());
         // `shared` holds callbacks that point back to the simulated world. Clear them to break the `Rc` cycles.

@@ -235,6 +235,10 @@ pub struct GuestReport {
     pub gaps: BTreeSet<String>,
     /// The files of the host that guests read, and the folders that they listed.
     pub host_paths: BTreeSet<PathBuf>,
+    /// The host of those paths.
+    pub host: bundle::Host,
+    /// The end of the [shell](crate::RunContext::shell), if the run had one.
+    pub shell: Option<Result<(), crate::shell::ShellError>>,
     /// The limit of the guests that ended the run.
     pub unfinished: Option<Unfinished>,
     /// Why a [core file](crate::RunContext::cores) was not written.

@@ -1,7 +1,6 @@
 //! Fills the templates of a run.
 
 use std::collections::BTreeMap;
-use std::env;
 use std::path::{Path, PathBuf};
 
 use contract::{Address, NodeId};
@@ -38,7 +37,7 @@ impl Expander {
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
         let options = spec.system.options.as_object().into_iter().flatten();
         let mut expander = Self {
-            project: Project::new(&commands.folder),
+            project: Project::new(&commands.host, &commands.folder),
             commands: commands.clone(),
             names: commands.node_names(),
             services: Service::all_of(commands),
@@ -56,16 +55,19 @@ impl Expander {
     /// The folders of the user's `PATH` that a script may need: those of virtual environments, and those in which a
     /// program of the run was found. The whole `PATH` would make a run depend on the user's shell.
     fn find_path_folders(&self) -> Vec<PathBuf> {
+        let host = &self.commands.host;
         let is_looked_up = |command: &Command| !command.program.contains('/');
-        let located = self.host_commands().into_iter().filter(is_looked_up).filter_map(|it| it.locate().ok());
+        let located =
+            self.host_commands().into_iter().filter(is_looked_up).filter_map(|it| it.locate_on(host).ok());
         let programs = Vec::from_iter(located);
         // PEP 405 marks a virtual environment with the first, and conda marks its own with the second.
         let is_environment = |folder: &Path| {
-            ["pyvenv.cfg", "conda-meta"].iter().any(|mark| folder.with_file_name(mark).exists())
+            ["pyvenv.cfg", "conda-meta"]
+                .iter()
+                .any(|mark| host.follow(&folder.with_file_name(mark)).is_some())
         };
         let mut folders = Vec::new();
-        for folder in env::split_paths(&env::var_os("PATH").unwrap_or_default()) {
-            let Ok(folder) = std::path::absolute(folder) else { continue };
+        for folder in host.search_path() {
             let is_needed = is_environment(&folder) || programs.iter().any(|it| it.parent() == Some(&folder));
             if is_needed && !Command::is_system_folder(&folder) && !folders.contains(&folder) {
                 folders.push(folder);
@@ -160,7 +162,8 @@ impl Expander {
             // A server's word may name a folder of its disk, which has a namesake in the project.
             let may_be_folder =
                 self.commands.test_on(node).is_some() && Path::new(&word).file_name().is_some();
-            let exists = is_path && (on_host.is_file() || may_be_folder && on_host.is_dir());
+            let host = &self.commands.host;
+            let exists = is_path && (host.is_file(&on_host) || may_be_folder && host.is_folder(&on_host));
             if exists && !own_files.contains(&Path::new(DATA).join(&word)) { beside } else { word }
         };
         let mut words = words.expect(CHECKED).into_iter().enumerate().map(resolve);

@@ -129,7 +129,7 @@ impl GuestMachine {
             .arguments
             .iter()
             .map(|word| self.deployment.expander.project.host_path(word))
-            .filter(|path| path.is_absolute() && path.is_file())
+            .filter(|path| path.is_absolute() && self.deployment.expander.commands.host.is_file(path))
             .for_each(|path| self.linux.reveal(&path));
         let child = or_end(&self.deployment, self.address, self.linux.spawn(command)).await;
         let process = Rc::new(GuestProcess {

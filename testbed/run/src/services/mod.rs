@@ -41,6 +41,8 @@ pub(crate) mod readiness;
 #[cfg(supervises)]
 pub(crate) mod reports;
 #[cfg(supervises)]
+pub(crate) mod shell;
+#[cfg(supervises)]
 pub(crate) mod stalls;
 #[cfg(supervises)]
 pub(crate) mod writes;

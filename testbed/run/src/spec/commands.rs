@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use bundle::Host;
 use serde::{Deserialize, Serialize};
 
 use super::{ClientProtocol, OperatorSpec, ServiceSpec, TestSpec};
@@ -15,6 +16,9 @@ use super::{ClientProtocol, OperatorSpec, ServiceSpec, TestSpec};
 pub struct CommandSpec {
     /// The folder of the scenario's file. Guests may read it.
     pub folder: PathBuf,
+    /// The machine whose files the commands read: this one, or that of a bundle.
+    #[serde(skip)]
+    pub host: Host,
     /// The command that installs a missing program.
     pub install: Option<String>,
     /// The commands of a node that has none of its own.

@@ -1,7 +1,7 @@
 //! Replay files: their format and their errors.
 
 use std::fs;
-use std::io::Write;
+use std::io::{self, Write};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
@@ -120,12 +120,20 @@ pub fn refuse(name: &str, error: &serde_json::Error) -> ReplayError {
 /// # Errors
 /// On an I/O error.
 pub fn save(path: &Path, text: &str) -> Result<(), ReplayError> {
+    save_with(path, &|file| file.write_all(text.as_bytes()))
+}
+
+/// Like [`save`], for the bytes that a function writes.
+///
+/// # Errors
+/// On an I/O error.
+pub fn save_with(path: &Path, fill: &dyn Fn(&mut dyn Write) -> io::Result<()>) -> Result<(), ReplayError> {
     let refuse = |cause| ReplayError::Io { path: path.display().to_string(), cause };
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let write = || {
         fs::create_dir_all(folder)?;
         let mut file = temp_file_builder().tempfile_in(folder)?;
-        file.write_all(text.as_bytes())?;
+        fill(&mut file)?;
         file.as_file().sync_all()?;
         file.persist(path).map_err(|error| error.error)
     };

@@ -1,9 +1,10 @@
 //! A folder of test commands. Their names say when they run, as in Antithesis's manual ("Test commands").
 
 use std::cell::Cell;
+use std::io;
 use std::path::{Path, PathBuf};
-use std::{fs, io};
 
+use bundle::Host;
 use futures::future::{join, join_all};
 use process::Command;
 use program::Node;
@@ -58,19 +59,20 @@ pub(crate) enum FolderError {
 }
 
 /// The names of a folder's commands, in order. Other files are helpers.
-fn list(folder: &Path) -> Result<Vec<(Role, String)>, FolderError> {
+fn list(host: &Host, folder: &Path) -> Result<Vec<(Role, String)>, FolderError> {
     let unreadable = |error| FolderError::Unreadable(folder.to_owned(), error);
     let mut commands = Vec::new();
-    for entry in fs::read_dir(folder).map_err(unreadable)? {
-        let path = entry.map_err(unreadable)?.path();
-        let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-        let Some((_, role)) = PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix) && path.is_file())
+    for (name, _) in host.resolve(folder).and_then(|folder| host.list(&folder)).map_err(unreadable)? {
+        let path = folder.join(&name);
+        let name = name.to_string_lossy().into_owned();
+        let Some((_, role)) =
+            PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix) && host.is_file(&path))
         else {
             continue;
         };
-        Command::new(path.to_string_lossy(), [""; 0])
-            .locate()
-            .map_err(|_| FolderError::NotExecutable(path))?;
+        if !host.is_program(&path) {
+            return Err(FolderError::NotExecutable(path));
+        }
         commands.push((*role, name));
     }
     commands.sort_by(|(_, one), (_, other)| one.cmp(other));
@@ -85,7 +87,7 @@ fn list(folder: &Path) -> Result<Vec<(Role, String)>, FolderError> {
 /// # Errors
 /// Why it holds no test.
 pub fn check_test_folder(folder: &Path) -> Result<(), String> {
-    list(folder).map(drop).map_err(|error| error.to_string())
+    list(&Host::default(), folder).map(drop).map_err(|error| error.to_string())
 }
 
 #[derive(Default)]
@@ -100,7 +102,12 @@ impl Folder {
             let command = Command::new(format!("{folder}/{name}"), [""; 0]);
             (role, Step::of_file(&name, expander.equipped(command, test.node)))
         };
-        Ok(Self(list(&expander.project.host_path(&folder))?.into_iter().map(step).collect()))
+        Ok(Self(
+            list(&expander.commands.host, &expander.project.host_path(&folder))?
+                .into_iter()
+                .map(step)
+                .collect(),
+        ))
     }
 
     /// Each command must succeed in some run of a sweep.

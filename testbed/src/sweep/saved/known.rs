@@ -7,6 +7,7 @@ use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Write};
 use std::path::{Path, PathBuf};
 
+use bundle::Host;
 use contract::Seed;
 use run::commands::named_files;
 
@@ -29,7 +30,7 @@ impl RunRecordCache {
             let Source { text, set, row, file: _ } = scenario.source();
             // A command's code is no part of this program, and an edit must not keep its old passes.
             let files = scenario.spec(Seed(0), None).map(|spec| named_files(&spec)).unwrap_or_default();
-            let commands = Vec::from_iter(files.iter().flat_map(|path| hash(path)));
+            let commands = Vec::from_iter(files.iter().flat_map(|path| hash(&Host::default(), path)));
             let key = fingerprint::of(&(&program, commands, text, set, row, work.bug, work.seeds.salt()));
             folder.join(format!("{}.jsonl", &key[..32]))
         };

@@ -1,0 +1,195 @@
+//! The one way by which a run learns about the host's files.
+
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::fs::File;
+use std::path::{Component, Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::{fmt, io};
+
+use crate::cache::Cache;
+use crate::index::{Answers, Content, EntryKind, Index, LINK_LOOP, NOT_FOUND, Name, Status, error_number};
+use crate::live;
+
+/// The most links in one path (path_resolution(7)).
+const LINKS_MAX: u32 = 40;
+
+/// The files of a machine. The default is this machine. Clones share their record.
+///
+/// The errors of all methods are those of the system calls.
+#[derive(Clone, Default)]
+pub struct Host(Option<Arc<Mutex<Record>>>);
+
+struct Record {
+    index: Index,
+    /// The place of a bundle's contents. Without it, this machine answers each new question.
+    cache: Option<Cache>,
+    /// The paths for which a bundle had no answer.
+    misses: BTreeSet<PathBuf>,
+}
+
+impl Host {
+    /// This machine, with a record of its answers that can be [packed](Self::pack).
+    pub fn recording() -> Self {
+        let working_folder = Name(live::working_folder());
+        let search_path = live::search_path().into_iter().map(Name).collect();
+        Self::with(Index { working_folder, search_path, ..Index::default() }, None)
+    }
+
+    pub(crate) fn with(index: Index, cache: Option<Cache>) -> Self {
+        Self(Some(Arc::new(Mutex::new(Record { index, cache, misses: BTreeSet::new() }))))
+    }
+
+    fn record(&self) -> Option<MutexGuard<'_, Record>> {
+        self.0.as_ref().map(|record| record.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(crate) fn index(&self) -> Index {
+        self.record().map(|record| record.index.clone()).unwrap_or_default()
+    }
+
+    /// Whether it is this machine, and keeps no record.
+    pub fn is_live(&self) -> bool {
+        self.0.is_none()
+    }
+
+    /// The files whose content the record holds, each with its size in bytes.
+    pub fn recorded_files(&self) -> Vec<(PathBuf, u64)> {
+        self.index().files().map(|(path, content)| (path.to_owned(), content.size)).collect()
+    }
+
+    /// The paths about which a bundle was asked and knows nothing. They counted as missing.
+    pub fn misses(&self) -> BTreeSet<PathBuf> {
+        self.record().map(|record| record.misses.clone()).unwrap_or_default()
+    }
+
+    fn ask<T: Clone>(
+        &self,
+        path: &Path,
+        table: fn(&mut Index) -> &mut Answers<T>,
+        of_machine: fn(&Path) -> io::Result<T>,
+    ) -> io::Result<T> {
+        let Some(mut record) = self.record() else { return of_machine(path) };
+        if let Some(answer) = table(&mut record.index).0.get(path) {
+            return answer.clone().map_err(io::Error::from_raw_os_error);
+        }
+        if record.cache.is_some() {
+            if !record.index.rules_out(path) {
+                record.misses.insert(path.to_owned());
+            }
+            return Err(io::Error::from_raw_os_error(NOT_FOUND));
+        }
+        let answer = of_machine(path).map_err(|error| error_number(&error));
+        table(&mut record.index).0.insert(path.to_owned(), answer.clone());
+        answer.map_err(io::Error::from_raw_os_error)
+    }
+
+    /// Looks up an absolute path whose folder is [resolved](Self::resolve).
+    pub fn status(&self, path: &Path) -> io::Result<Status> {
+        self.ask(path, |index| &mut index.statuses, live::status)
+    }
+
+    /// The entries of a resolved folder, in the order of their names.
+    pub fn list(&self, folder: &Path) -> io::Result<Vec<(OsString, EntryKind)>> {
+        let listing = self.ask(folder, |index| &mut index.listings, live::list)?;
+        Ok(listing.into_iter().map(|(name, kind)| (name.0.into(), kind)).collect())
+    }
+
+    fn content(&self, path: &Path) -> io::Result<Content> {
+        self.ask(path, |index| &mut index.contents, live::content)
+    }
+
+    /// The SHA-256 of a resolved file, in hexadecimal.
+    pub fn sha256(&self, path: &Path) -> io::Result<String> {
+        Ok(self.content(path)?.sha256)
+    }
+
+    /// The file of this machine that holds the content of a resolved file.
+    pub fn content_path(&self, path: &Path) -> io::Result<PathBuf> {
+        if self.is_live() {
+            return Ok(path.to_owned());
+        }
+        let content = self.content(path)?;
+        let cached = self.record().and_then(|record| Some(record.cache.as_ref()?.path_of(path, &content)));
+        Ok(cached.unwrap_or_else(|| path.to_owned()))
+    }
+
+    /// Opens a resolved file for reading.
+    pub fn open(&self, path: &Path) -> io::Result<File> {
+        File::open(self.content_path(path)?)
+    }
+
+    /// Starts a relative path at the working folder.
+    pub fn absolute(&self, path: &Path) -> PathBuf {
+        let start = self.record().map_or_else(live::working_folder, |it| it.index.working_folder.0.clone());
+        start.join(path).components().collect()
+    }
+
+    /// The absolute folders of the user's `PATH`.
+    pub fn search_path(&self) -> Vec<PathBuf> {
+        let folders = match self.record() {
+            Some(record) => record.index.search_path.iter().map(|folder| folder.0.clone()).collect(),
+            None => live::search_path(),
+        };
+        folders.iter().map(|folder| self.absolute(folder)).collect()
+    }
+
+    /// The absolute path of a file, without links and `..`.
+    pub fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
+        self.walk(PathBuf::new(), &self.absolute(path), &mut 0)
+    }
+
+    fn walk(&self, mut reached: PathBuf, rest: &Path, links: &mut u32) -> io::Result<PathBuf> {
+        for component in rest.components() {
+            match component {
+                Component::CurDir => {}
+                Component::ParentDir => _ = reached.pop(),
+                Component::RootDir | Component::Prefix(_) => reached.push(component),
+                Component::Normal(name) => match self.status(&reached.join(name))?.target() {
+                    None => reached.push(name),
+                    Some(_) if *links == LINKS_MAX => return Err(io::Error::from_raw_os_error(LINK_LOOP)),
+                    Some(target) => {
+                        *links += 1;
+                        reached = self.walk(reached, target, links)?;
+                    }
+                },
+            }
+        }
+        Ok(reached)
+    }
+
+    /// The file to which any path leads, if there is one.
+    pub fn follow(&self, path: &Path) -> Option<Status> {
+        self.status(&self.resolve(path).ok()?).ok()
+    }
+
+    /// Whether a path leads to a regular file.
+    pub fn is_file(&self, path: &Path) -> bool {
+        self.follow(path).is_some_and(|status| status.kind == EntryKind::File)
+    }
+
+    /// Whether a path leads to a folder.
+    pub fn is_folder(&self, path: &Path) -> bool {
+        self.follow(path).is_some_and(|status| status.kind == EntryKind::Folder)
+    }
+
+    /// Whether a path leads to a regular file that its owner may execute.
+    pub fn is_program(&self, path: &Path) -> bool {
+        self.follow(path).is_some_and(|status| status.kind == EntryKind::File && status.mode & 0o100 != 0)
+    }
+}
+
+/// Two hosts are equal if both are live, or one is a clone of the other.
+impl PartialEq for Host {
+    fn eq(&self, other: &Self) -> bool {
+        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
+    }
+}
+
+impl Eq for Host {}
+
+impl fmt::Debug for Host {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(if self.is_live() { "Host(live)" } else { "Host(recorded)" })
+    }
+}

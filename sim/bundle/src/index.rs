@@ -1,0 +1,141 @@
+//! The answers of a host, as a bundle stores them.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+/// `ENOENT` of Linux's `asm-generic/errno-base.h`. The two below are from there and from `errno.h` beside it.
+pub(crate) const NOT_FOUND: i32 = 2;
+pub(crate) const INVALID: i32 = 22;
+pub(crate) const LINK_LOOP: i32 = 40;
+
+/// The kinds of files that a run sees. Sockets, pipes and devices lead to the host's processes and hardware.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum EntryKind {
+    /// A regular file.
+    File,
+    /// A folder.
+    Folder,
+    /// A symbolic link.
+    Link,
+}
+
+/// The result of a look-up that does not follow a final link.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Status {
+    /// The kind of the file.
+    pub kind: EntryKind,
+    /// The bits of chmod(2).
+    pub mode: u32,
+    /// The time of the last write, in seconds since 1970. It is 0 for a folder.
+    pub modified: i64,
+    /// In bytes. It is 0 for a folder.
+    pub size: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) target: Option<Name>,
+}
+
+impl Status {
+    /// The target, if the file is a link.
+    pub fn target(&self) -> Option<&Path> {
+        self.target.as_ref().map(|target| target.0.as_path())
+    }
+}
+
+/// A path that JSON can hold even if it is not UTF-8.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "Spelling", into = "Spelling")]
+pub(crate) struct Name(pub(crate) PathBuf);
+
+#[derive(Serialize, Deserialize)]
+#[serde(untagged)]
+enum Spelling {
+    Text(String),
+    Bytes(OsString),
+}
+
+impl From<Spelling> for Name {
+    fn from(spelling: Spelling) -> Self {
+        match spelling {
+            Spelling::Text(text) => Self(text.into()),
+            Spelling::Bytes(bytes) => Self(bytes.into()),
+        }
+    }
+}
+
+impl From<Name> for Spelling {
+    fn from(name: Name) -> Self {
+        name.0.into_os_string().into_string().map_or_else(Self::Bytes, Self::Text)
+    }
+}
+
+/// A failure has the number of its error.
+pub(crate) type Answer<T> = Result<T, i32>;
+
+pub(crate) fn error_number(error: &io::Error) -> i32 {
+    error.raw_os_error().unwrap_or(INVALID)
+}
+
+/// The answers to one kind of question, by the absolute path. A key of JSON must be text, so they are stored as pairs.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+#[serde(from = "Vec<(Name, Answer<T>)>", into = "Vec<(Name, Answer<T>)>")]
+pub(crate) struct Answers<T: Clone>(pub(crate) BTreeMap<PathBuf, Answer<T>>);
+
+impl<T: Clone> Default for Answers<T> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<T: Clone> From<Vec<(Name, Answer<T>)>> for Answers<T> {
+    fn from(pairs: Vec<(Name, Answer<T>)>) -> Self {
+        Self(pairs.into_iter().map(|(path, answer)| (path.0, answer)).collect())
+    }
+}
+
+impl<T: Clone> From<Answers<T>> for Vec<(Name, Answer<T>)> {
+    fn from(answers: Answers<T>) -> Self {
+        answers.0.into_iter().map(|(path, answer)| (Name(path), answer)).collect()
+    }
+}
+
+pub(crate) type Listing = Vec<(Name, EntryKind)>;
+
+/// The content of a file that a run has opened.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Content {
+    pub(crate) size: u64,
+    /// In hexadecimal.
+    pub(crate) sha256: String,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Index {
+    pub(crate) format: u32,
+    pub(crate) working_folder: Name,
+    pub(crate) search_path: Vec<Name>,
+    pub(crate) statuses: Answers<Status>,
+    pub(crate) listings: Answers<Listing>,
+    pub(crate) contents: Answers<Content>,
+}
+
+impl Index {
+    /// The files whose content follows in the bundle, in that order.
+    pub(crate) fn files(&self) -> impl Iterator<Item = (&Path, &Content)> {
+        self.contents.0.iter().filter_map(|(path, answer)| Some((path.as_path(), answer.as_ref().ok()?)))
+    }
+
+    /// Whether the listing of its folder shows that a path did not exist.
+    pub(crate) fn rules_out(&self, path: &Path) -> bool {
+        let Some(Ok(listing)) = path.parent().and_then(|folder| self.listings.0.get(folder)) else {
+            return false;
+        };
+        listing.iter().all(|(name, _)| Some(name.0.as_os_str()) != path.file_name())
+    }
+}

@@ -1,0 +1,25 @@
+//! The host's files as a run reads them: live, or from a bundle.
+//!
+//! A run of commands asks a [`Host`] for each file, listing and look-up. A recording host keeps its answers, and a
+//! *bundle* is one file with those answers and a replay. The host of a bundle gives the same answers on any machine.
+//!
+//! ```text
+//! Host::recording → a run → Host::pack → a file → Bundle::open → Bundle::unpack → Host → the same run
+//! ```
+//!
+//! Reading order: `host.rs`, `index.rs`, then `archive.rs` and `cache.rs`. `docs/formats.md` describes the file.
+
+mod archive;
+mod cache;
+mod error;
+mod host;
+mod index;
+mod live;
+#[cfg(all(test, unix))]
+mod tests;
+
+pub use archive::Bundle;
+pub use cache::cache_folder;
+pub use error::BundleError;
+pub use host::Host;
+pub use index::{EntryKind, Status};
