@@ -22,6 +22,7 @@ use crate::commands::grade::GradeArgs;
 use crate::commands::hunt::HuntArgs;
 use crate::commands::maelstrom::args::MaelstromCommand;
 use crate::commands::new::NewArgs;
+use crate::commands::pack::PackArgs;
 use crate::commands::real::calibrate::CalibrateArgs;
 use crate::commands::real::cluster::ClusterArgs;
 use crate::commands::real::kv::KvArgs;
@@ -71,6 +72,8 @@ pub(crate) enum Command {
     Shrink(ShrinkArgs),
     /// Find the moment at which a failure became inevitable
     Explain(ExplainArgs),
+    /// Put a replay and the files that its commands read into one file
+    Pack(PackArgs),
     /// Learn budgets for messages, bytes and flushes from many seeds
     Budget(BudgetArgs),
     /// Compare variants of a scenario under the same faults and clients
@@ -225,6 +228,12 @@ pub(crate) struct ReplayArgs {
     /// Add a core file of each process of a command, for gdb
     #[arg(long, requires = "keep")]
     pub(crate) cores: bool,
+    /// Open a shell on this node when the run stops
+    #[arg(long, value_name = "NODE", conflicts_with_all = ["expect", "against", "refresh", "json", "keep", "trace"])]
+    pub(crate) shell: Option<String>,
+    /// Run only this command in that shell
+    #[arg(long = "command", short = 'c', value_name = "COMMAND", requires = "shell")]
+    pub(crate) shell_command: Option<String>,
     #[command(flatten)]
     pub(crate) commands: CommandPermission,
     /// Print one JSON document on stdout; other output goes to stderr

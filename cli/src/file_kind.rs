@@ -2,6 +2,7 @@
 
 use std::path::Path;
 
+use testbed::bundle::Bundle;
 use testbed::checker::formats::text;
 
 use crate::scenarios;
@@ -33,6 +34,7 @@ impl FileKind {
     /// The kind of a file or a built-in scenario.
     pub(crate) fn of_file(path: &Path) -> Option<Self> {
         match path.is_file() {
+            true if Bundle::is_one(path) => Some(Self::Replay),
             true => Self::of(&text::read(path).ok()?),
             false => scenarios::is_built_in(path).then_some(Self::Scenario),
         }

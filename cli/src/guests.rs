@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::{fs, io};
 
 use clap::{Args, ValueHint};
+use testbed::bundle::Bundle;
 use testbed::commands::{examine_host, missing_program};
 use testbed::fingerprint::Fingerprints;
 use testbed::replay::{ReplayError, ReplayFile, SavedRun};
@@ -14,7 +15,7 @@ use testbed::{RunSpec, Seed};
 
 use crate::file_kind::FileKind;
 use crate::problem::{Problem, warn};
-use crate::text::one_line;
+use crate::text::{counted, one_line};
 use crate::wrap::wrapped;
 
 /// How many differences of fingerprints are printed.
@@ -38,18 +39,30 @@ fn existing_folder(text: &str) -> io::Result<PathBuf> {
 impl CommandPermission {
     /// Reads a replay. One with commands needs the permission, and a machine that can run them.
     pub(crate) fn load(&self, path: &Path) -> Result<ReplayFile, Problem> {
-        let mut file = ReplayFile::load_with_commands(path).map_err(|error| {
+        let read = if self.allow_commands { ReplayFile::load_with_commands } else { ReplayFile::inspect };
+        let mut file = read(path).map_err(|error| {
             Problem::of_wrong_kind(path, FileKind::Replay).unwrap_or_else(|| error.into())
         })?;
         let ReplayFile::Run(replay) = &mut file else { return Ok(file) };
         if let Some(folder) = &self.folder {
+            if replay.is_bundle() {
+                let what = format!("{}: a bundle runs only its own files", path.display());
+                return Err(Problem::refused(
+                    what,
+                    "leave out --folder, or take the bundle's replay.json with tar",
+                ));
+            }
             replay.set_folder(folder);
         }
         let all = replay.commands();
         if !all.is_empty() && !self.allow_commands {
             let what =
                 format!("{} would run these commands:\n{}", path.display(), listing(&all, &replay.spec));
-            return Err(Problem::refused(what, "if you trust them, add --allow-commands"));
+            let help = match Bundle::is_one(path) {
+                true => "a bundle brings its own programs; if you trust its author, add --allow-commands",
+                false => "if you trust them, add --allow-commands",
+            };
+            return Err(Problem::refused(what, help));
         }
         check_folder(path, replay)?;
         require(&replay.spec)?;
@@ -74,6 +87,15 @@ fn check_folder(path: &Path, replay: &SavedRun) -> Result<(), Problem> {
     }
     warn(&what, "to run those of another folder, name it with --folder");
     Ok(())
+}
+
+/// Warns if runs have looked for files about which their bundle knows nothing.
+pub(crate) fn warn_of_misses(spec: &RunSpec) {
+    let misses = spec.system.commands.as_ref().map(|commands| commands.host.misses()).unwrap_or_default();
+    let Some(first) = misses.first() else { return };
+    let paths = counted(misses.len() as u64, "path");
+    let what = format!("programs found nothing at {paths} outside the bundle, such as {}", first.display());
+    warn(&one_line(&what), "a bundle has only the files of its own run, and those of `pack --with`");
 }
 
 /// The commands, and all else that decides what they do.

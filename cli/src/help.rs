@@ -8,7 +8,7 @@ use crate::args::Args;
 
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Find failures", &["run", "sweep", "hunt", "explore", "maelstrom"]),
-    ("Understand a failure", &["replay", "shrink", "play", "explain"]),
+    ("Understand a failure", &["replay", "shrink", "play", "explain", "pack"]),
     ("Measure", &["compare", "budget", "calibrate"]),
     ("Judge histories", &["check", "history"]),
     (

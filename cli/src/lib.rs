@@ -87,6 +87,7 @@ fn run() -> Exit {
         Command::Explain(args) => commands::explain::run(&args, &term),
         Command::Budget(args) => commands::budget::run(&args, &term),
         Command::Replay(args) => commands::replay::run(&args, &term),
+        Command::Pack(args) => commands::pack::run(&args, &term),
         Command::Play(args) => commands::play::run(&args, &term),
         Command::Shrink(args) => commands::shrink::run(&args, &term),
         Command::Compare(args) => commands::compare::run(&args, &term),

@@ -5,6 +5,8 @@ mod binaries;
 #[cfg(unix)]
 mod browser;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod bundles;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod calls;
 mod command;
 mod compare;

@@ -5,7 +5,7 @@ use std::io::ErrorKind;
 
 use clap::Args;
 use serde_json::json;
-use testbed::commands::{UNAVAILABLE, examine_host};
+use testbed::commands::{HostFacts, UNAVAILABLE, examine_host};
 
 use crate::exit::Exit;
 use crate::term::{OutputStream, Style, Terminal};
@@ -40,16 +40,11 @@ pub(crate) fn run(args: &DoctorArgs, term: &Terminal) -> Exit {
     }
     match examine_host() {
         Ok(host) => {
-            let mut text = format!(
-                "{}: this machine can supervise programs\nCPU: {}\n",
-                term.paint(out, Style::Green, "ok"),
-                host.cpu_model
+            let verdict = term.paint(out, Style::Green, "ok");
+            term.write_summary(
+                out,
+                &format!("{verdict}: this machine can supervise programs\n{}", promises(&host)),
             );
-            if !host.hides_rdrand {
-                text +=
-                    "warning: this CPU cannot trap CPUID, so a program that uses RDRAND will not repeat\n";
-            }
-            term.write(out, &text);
             Exit::Holds
         }
         Err(error) => {
@@ -64,6 +59,27 @@ pub(crate) fn run(args: &DoctorArgs, term: &Terminal) -> Exit {
             Exit::BadInput
         }
     }
+}
+
+/// How far runs on this host can equal those on others.
+fn promises(host: &HostFacts) -> String {
+    let features = match &host.missing_cpu_features[..] {
+        [] => "it has all features of the fixed CPU that programs see".to_owned(),
+        missing => {
+            format!("it lacks {}, so runs may differ from those on other machines", missing.join(", "))
+        }
+    };
+    let trap = match host.hides_rdrand {
+        true => "the CPU traps it, so all code sees the fixed CPU",
+        false => {
+            "breakpoints trap it in programs and libraries. Generated code, such as Java's, sees the real CPU, \
+             so its runs may differ from those on other machines."
+        }
+    };
+    format!(
+        "CPU         {}\nkernel      {}\nfeatures    {features}\nCPUID       {trap}\n",
+        host.cpu_model, host.kernel
+    )
 }
 
 /// The fields are those of proc_pid_status(5), and the scopes those of Yama's documentation.

@@ -15,7 +15,7 @@ use testbed::view::wording::headline;
 use super::replay_line;
 use crate::args::JOBS_MAX;
 use crate::exit::Exit;
-use crate::guests::CommandPermission;
+use crate::guests::{CommandPermission, warn_of_misses};
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::term::{Style, Terminal};
@@ -74,6 +74,7 @@ pub(crate) fn run(args: &ExplainArgs, term: &Terminal) -> Result<Exit, Problem> 
     let resolution = Resolution { moments: args.moments, futures: args.futures };
     let explanation = explain_spec(&scenario, &replay.spec, resolution, &ThreadPool::of(args.jobs), progress);
     drop(line);
+    warn_of_misses(&replay.spec);
     let explanation = explanation.map_err(|passes| {
         Problem::refused(
             format!("{}: {passes}", args.replay.display()),

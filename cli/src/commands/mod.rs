@@ -14,6 +14,7 @@ pub(crate) mod list;
 pub(crate) mod maelstrom;
 pub(crate) mod man;
 pub(crate) mod new;
+pub(crate) mod pack;
 pub(crate) mod play;
 pub(crate) mod real;
 mod refresh;
@@ -22,6 +23,7 @@ mod retrace;
 pub(crate) mod run;
 pub(crate) mod schema;
 pub(crate) mod shards;
+mod shell;
 pub(crate) mod shrink;
 #[cfg(feature = "sql")]
 pub(crate) mod sql;

@@ -8,6 +8,7 @@ use std::{fs, iter};
 
 use serde_json::json;
 use testbed::Bugs;
+use testbed::bundle::Bundle;
 use testbed::checker::formats::text;
 use testbed::planting::spared_by;
 use testbed::replay::ReplayFile;
@@ -30,11 +31,10 @@ use crate::views;
 
 /// Prints the file's story. A script has one story per subject.
 pub(crate) fn run(args: &PlayArgs, term: &Terminal) -> Result<Exit, Problem> {
-    let source = read(&args.file)?;
-    let played = if source.trim_start().starts_with('{') {
-        vec![play_replay(args, term)?]
-    } else {
-        scripted::play(args, &source)?
+    let text = if Bundle::is_one(&args.file) { None } else { Some(read(&args.file)?) };
+    let played = match text.filter(|text| !text.trim_start().starts_with('{')) {
+        Some(script) => scripted::play(args, &script)?,
+        None => vec![play_replay(args, term)?],
     };
     let mut views = args.view.prepare(&args.file, played.len(), term)?;
     if let Some(path) = &args.picture {

@@ -36,10 +36,10 @@ pub(crate) fn run(args: &ReplayArgs, term: &Terminal) -> Result<Exit, Problem> {
     }
     // Load all files first, so that a bad one is reported at once.
     let replays = args.files.iter().map(|file| args.commands.load(file)).collect::<Result<Vec<_>, _>>()?;
-    if args.until.is_some() || args.keep.is_some() {
+    if args.until.is_some() || args.keep.is_some() || args.shell.is_some() {
         let [ReplayFile::Run(replay)] = &replays[..] else {
             return Err(Problem::refused(
-                "--until and --keep take the replay of one run",
+                "--until, --keep and --shell take the replay of one run",
                 "give one such file",
             ));
         };
@@ -116,6 +116,7 @@ fn replay_run(
     };
     text.extend(refreshed.as_ref().map(|outcome| outcome.text.as_str()));
     term.write_summary(out, &(text + "\n"));
+    guests::warn_of_misses(&replay.spec);
     if let Some(timeline) = timeline {
         views.add(&chapter(file, replay, &run), timeline)?;
     }
@@ -168,6 +169,9 @@ fn notes(replay: &SavedRun, folder: LineFolder) -> String {
             .map(|it| format!("branch      at {} with seed {}\n", plain(&it.at.to_string()), it.seed)),
     );
     text += &saved_by(&replay.seedbed);
+    if replay.is_bundle() {
+        return text;
+    }
     match scenarios::read(Path::new(&source.file)) {
         Ok(now) if now != source.text => {
             text += &format!("note        {} has changed since; running the saved plan\n", source.file);

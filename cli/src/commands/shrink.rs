@@ -8,14 +8,16 @@ use std::time::Duration;
 use serde_json::json;
 use testbed::RunSpec;
 use testbed::Seed;
+use testbed::bundle::Bundle;
 use testbed::scenario::{Scenario, Source};
 use testbed::show::result_chapter;
 use testbed::shrink::{Effort, Progress, ShrunkRun, Size, shrink_spec_apart};
 
-use super::{record, reject_unreachable_bug, replay_line};
+use super::{pack, record, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
 use crate::exit::Exit;
 use crate::file_kind::FileKind;
+use crate::guests;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
@@ -50,6 +52,7 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
     let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
     let shrunk = shrink_spec_apart(&spec, known, Effort::default(), &ThreadPool::of(args.jobs), proceed);
     drop(line);
+    guests::warn_of_misses(&spec);
     let out = Terminal::people(args.json);
     let shrunk = match shrunk {
         Ok(shrunk) => shrunk,
@@ -96,7 +99,8 @@ fn is_replay(target: &Path) -> bool {
 fn default_output_path(target: &Path, spec: &RunSpec) -> PathBuf {
     let name = target.file_stem().map_or("shrunk".into(), |stem| stem.to_string_lossy().into_owned());
     if is_replay(target) {
-        return target.with_file_name(format!("{name}-small.json"));
+        let extension = if Bundle::is_one(target) { pack::EXTENSION } else { "json" };
+        return target.with_file_name(format!("{name}-small.{extension}"));
     }
     PathBuf::from("runs").join(format!("{name}-{}-small.json", spec.seed))
 }

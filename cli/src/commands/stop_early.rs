@@ -26,6 +26,10 @@ pub(super) fn run(
     (file, replay): (&Path, &SavedRun),
     term: &Terminal,
 ) -> Result<Exit, Problem> {
+    let until = args.until.map(|until| Time(until.as_nanos().try_into().unwrap_or(u64::MAX)));
+    if let Some(node) = &args.shell {
+        return super::shell::run(args, replay, node, until, term);
+    }
     if let Some(folder) =
         args.keep.as_deref().filter(|folder| fs::read_dir(folder).is_ok_and(|mut it| it.next().is_some()))
     {
@@ -36,7 +40,6 @@ pub(super) fn run(
     }
     let mut views = args.view.prepare(file, 1, term)?;
     let mut spec = replay.spec.clone();
-    let until = args.until.map(|until| Time(until.as_nanos().try_into().unwrap_or(u64::MAX)));
     // The times of such a spec count from the end of its start-up, and a shorter load would end with the last commands.
     let stop_at = until.filter(|_| spec.has_start_up());
     if let Some(until) = until.filter(|_| stop_at.is_none()) {
@@ -77,7 +80,7 @@ fn shorten(spec: &mut RunSpec, until: Time) {
     spec.expectations.clear();
 }
 
-fn warn_if_beyond(until: Time, end: Time) {
+pub(super) fn warn_if_beyond(until: Time, end: Time) {
     if until > end {
         let [until, end] = [until, end].map(|time| Duration::from_nanos(time.0));
         let what = format!("--until {} is beyond the run's end at {}", format_duration(until), span(end));

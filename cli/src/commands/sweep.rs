@@ -10,6 +10,7 @@
 
 mod annotations;
 pub(crate) mod args;
+mod bundles;
 pub(super) mod config;
 mod coverage;
 mod errors;
@@ -100,7 +101,11 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
     sweep.end = *ended.as_ref().unwrap_or(&End::Refused);
     let took = watch.elapsed();
     let go_on = go_on(&args, &sweep, took);
-    let exit = show(&SweepReport { sweep, took, go_on }, &args.output, term)?;
+    let report = SweepReport { sweep, took, go_on };
+    let exit = show(&report, &args.output, term)?;
+    if args.pack {
+        bundles::write(&report.sweep, Terminal::people(args.output.json.is_some()), term);
+    }
     ended.map(|_| exit)
 }
 
@@ -140,6 +145,7 @@ fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> 
     words.extend(option("for", time.map(format_duration)));
     words.extend(option("jobs", args.jobs));
     words.extend(flag("isolate", args.isolate));
+    words.extend(flag("pack", args.pack));
     words.extend(flag("coverage", args.coverage));
     words.extend(option(
         "max-failures",

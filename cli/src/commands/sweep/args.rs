@@ -41,6 +41,9 @@ pub(crate) struct SweepArgs {
     /// The folder for replays [default: runs]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) out: Option<PathBuf>,
+    /// Add a bundle of each finding of commands
+    #[arg(long)]
+    pub(crate) pack: bool,
     /// Save each result, and skip runs that are known
     #[arg(long, overrides_with = "fresh")]
     pub(crate) resume: bool,
