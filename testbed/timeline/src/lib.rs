@@ -8,6 +8,7 @@
 mod blame;
 mod check;
 mod event;
+mod guests;
 mod history;
 mod holding;
 mod names;
@@ -28,6 +29,7 @@ use contract::{Address, ClientId, GroupId, NodeId, Time};
 pub use crate::blame::Blame;
 pub use crate::check::{FindingKind, expectation_of, headline_of};
 pub use crate::event::{Band, Event, Operation, Outcome, Text, What};
+pub use crate::guests::{Clue, FileAction, FileUse, GuestMessage, GuestRecord};
 pub use crate::holding::{Holding, Lasting, Terms};
 pub use crate::names::NodeNames;
 pub use crate::note::{Content, Detail, FileChange, Layout, Note};
@@ -89,6 +91,8 @@ pub struct Timeline {
     pub layout: Layout,
     /// The steps that a script's author has marked, in order.
     pub scenes: Vec<Scene>,
+    /// `None` unless the nodes are unmodified programs.
+    pub guests: Option<GuestRecord>,
     notes: VecDeque<Note>,
     /// The number of events at which each engine may have its next figure.
     figures_due: BTreeMap<(NodeId, GroupId), usize>,
@@ -153,6 +157,26 @@ impl Timeline {
         self.left_out += self.events.len() - indices.end;
         self.events.truncate(indices.end);
         (0..indices.start).for_each(|_| self.forget_first());
+    }
+
+    /// Removes the events that `keep` refuses. They do not count as left out.
+    ///
+    /// # Panics
+    /// If a script has marked steps in the timeline.
+    pub fn retain(&mut self, mut keep: impl FnMut(&mut Event) -> bool) {
+        assert!(self.scenes.is_empty(), "the events of a script's steps must stay");
+        let mut removed = Vec::new();
+        let mut number = self.forgotten;
+        self.events.retain_mut(|event| {
+            let is_kept = keep(event);
+            removed.extend((!is_kept).then_some(number));
+            number += 1;
+            is_kept
+        });
+        let of_notes = self.notes.iter_mut().map(|note| &mut note.after);
+        for count in of_notes.chain(self.blame.as_mut().map(|blame| &mut blame.seen_after)) {
+            *count -= removed.partition_point(|number| number < count);
+        }
     }
 
     /// The times of the first and the last kept event.
@@ -260,5 +284,26 @@ impl Recorder {
 impl fmt::Debug for Recorder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Recorder").field("is_on", &self.0.is_some()).finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn notes_and_the_failure_stay_with_their_events_when_others_are_removed() {
+        let mut timeline = Timeline::new("test", 1, Keep::default());
+        for what in [What::Up, What::Timer, What::Up, What::Timer, What::Durable] {
+            timeline.push(Time::ZERO, None, what);
+        }
+        timeline.note(Time::ZERO, (NodeId(1), GroupId(0)), Detail::TakesSnapshot(NodeId(1)));
+        timeline.blame(Blame::of_law("test", "it fails"));
+        timeline.push(Time::ZERO, None, What::Timer);
+        timeline.push(Time::ZERO, None, What::Up);
+        timeline.narrow(1..7);
+        timeline.retain(|event| !matches!(event.what, What::Timer));
+        assert_eq!(Vec::from_iter(timeline.notes().map(|(event, _)| event)), [1]);
+        assert_eq!(timeline.events_to_failure(), 2);
     }
 }

@@ -25,7 +25,7 @@ pub struct Note {
     /// What happened.
     pub detail: Detail,
     /// How many events came before it, including dropped ones.
-    after: usize,
+    pub(crate) after: usize,
 }
 
 /// The kinds of notes. "It" is the note's node or client.

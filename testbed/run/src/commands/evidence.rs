@@ -63,7 +63,7 @@ impl Evidence {
     }
 
     fn explain(&self, mut violation: Violation, records: &Records, now: Time) -> Violation {
-        let Deployment { output, writes, .. } = &*self.deployment;
+        let Deployment { output, writes, stalls, expander, .. } = &*self.deployment;
         match (violation.kind, self.last_exit()) {
             (FindingKind::NodeStopped, Some((node, exit))) => {
                 violation = violation.with_shape(exit.code());
@@ -87,8 +87,10 @@ impl Evidence {
             _ => {}
         }
         let involved = involved_values(&violation.subjects, records);
-        writes.borrow().add_losses(&mut violation, &involved, records.violated_at.unwrap_or(now));
-        violation.evidence.extend(self.deployment.stalls.borrow().evidence(&self.deployment.expander.names));
+        let at = records.violated_at.unwrap_or(now);
+        writes.borrow().add_losses(&mut violation, &involved, at);
+        violation.evidence.extend(stalls.borrow().evidence(&expander.names));
+        output.add_clues(|| stalls.borrow().clues(&expander.names, at));
         violation
     }
 

@@ -13,6 +13,7 @@ use super::evidence::Evidence;
 pub use super::host::{examine_host, missing_program, named_files};
 use super::supervisor::ServiceSupervisor;
 use crate::history::models::call_check;
+use crate::observe::traffic::Traffic;
 use crate::programs::{self, States, Testbed};
 use crate::protocol::{self, Protocol};
 use crate::report::limit::{Ask, Unfinished};
@@ -70,6 +71,7 @@ fn supervise(
     let (extended, more_machines) = protocol::extend_world(spec.clone());
     let mut harness = Harness::new(&extended, context, more_machines, program::who_runs);
     let world = Rc::new(harness.world.clone());
+    let traffic = Traffic::record(&harness.recorder, &world);
     let records = Rc::clone(&harness.records);
     let deployment = Rc::new(Deployment {
         expander: Expander::new(spec, commands),
@@ -80,7 +82,7 @@ fn supervise(
         lifecycle: Lifecycle::new(spec.has_start_up()),
         nodes: RefCell::default(),
         output,
-        writes: RefCell::new(WriteLedger::new(spec)),
+        writes: RefCell::new(WriteLedger::new(spec, harness.recorder.clone())),
         stalls: RefCell::default(),
         busy_loops: spec.busy_loops.clone(),
         new_loop: RefCell::default(),
@@ -107,6 +109,7 @@ fn supervise(
         cores,
         shell,
     });
+    let names_messages = Cell::new(false);
     let setup = |bed: &mut Testbed| {
         if commands.output.converges {
             bed.eventually("equal states", |states: &States<Value>| {
@@ -124,8 +127,12 @@ fn supervise(
             bed.driven_clients(|_| Box::pin(async {}), Some(call_check(spec, model)));
         }
         supervisor.add_servers(bed);
+        names_messages.set(bed.names_messages());
     };
     let mut result = programs::run_on(harness, &setup, FailureModel::MINORITY, exceeded)?;
+    if let Some(traffic) = traffic {
+        traffic.decode(names_messages.get());
+    }
 
     let mut guests = GuestReport { output: deployment.output.take_kept(), ..deployment.report.take() };
     guests.host = commands.host.clone();

@@ -3,6 +3,8 @@
 mod fault_nodes;
 pub(crate) mod fault_words;
 mod logs;
+#[cfg(supervises)]
+pub(crate) mod traffic;
 pub mod trail;
 mod world_events;
 
@@ -36,6 +38,18 @@ pub(crate) fn announce(recorder: &Recorder, at: Time, text: &'static str) {
 pub(crate) fn shares_lock(recorder: &Recorder, client: ClientId, other: ClientId) {
     recorder
         .with(|timeline| timeline.note(timeline.end, (client, GroupId(0)), Detail::SharesLock(other.into())));
+}
+
+/// Adds to the record of unmodified programs, if the timeline keeps events of this time.
+#[cfg(supervises)]
+pub(crate) fn of_guests(recorder: &Recorder, at: Time, add: impl FnOnce(&mut timeline::GuestRecord)) {
+    recorder.with(|timeline| {
+        if at <= timeline.keep().until
+            && let Some(guests) = &mut timeline.guests
+        {
+            add(guests);
+        }
+    });
 }
 
 /// Records the end of a client's operation.

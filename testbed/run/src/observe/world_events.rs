@@ -1,5 +1,6 @@
 //! Converts the world's observations to timeline events.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
@@ -52,7 +53,7 @@ impl TimelineEventConverter {
             Sight::Delivered { id, to } => (to, What::Receive(id)),
             Sight::Lost { id, why } => return timeline.push(at, None, What::Lose(id, why)),
             // Services open a connection for each request, and most end with a reset.
-            Sight::Disconnected { .. } if !timeline.names.all().is_empty() => return,
+            Sight::Disconnected { .. } if timeline.guests.is_some() => return,
             Sight::Disconnected { at, peer } => {
                 (at, What::Prompt(Rc::new(format!("loses its connection to {peer}"))))
             }
@@ -60,8 +61,16 @@ impl TimelineEventConverter {
             Sight::Disk { node, access, file, path, offset, bytes, waits } => {
                 let disk = self.disk(node);
                 disk.queue += u32::from(waits);
-                let (path, queue, bytes) =
-                    (disk.path(file, path), disk.queue, u32::try_from(bytes).unwrap_or(u32::MAX));
+                let (path, queue, bytes) = (
+                    disk.path(file, &shown_path(timeline, path)),
+                    disk.queue,
+                    u32::try_from(bytes).unwrap_or(u32::MAX),
+                );
+                if let (Some(guests), Address::Node(node)) = (&mut timeline.guests, node)
+                    && access != Access::Read
+                {
+                    guests.paths.insert((node, file), Rc::clone(&path));
+                }
                 let what = match access {
                     Access::Flush | Access::FlushMetadata => What::Flush { path, queue },
                     Access::Read | Access::Write => {
@@ -76,6 +85,7 @@ impl TimelineEventConverter {
                 (node, What::DiskDone(disk.queue))
             }
             Sight::DiskTrouble { node, what, path } => {
+                let path = &shown_path(timeline, path);
                 timeline.push(
                     at,
                     Some(node),
@@ -85,6 +95,7 @@ impl TimelineEventConverter {
                 return note_file(timeline, at, node, change, path);
             }
             Sight::Metadata { node, change, path, len } => {
+                let path = &shown_path(timeline, path);
                 let change = match change {
                     MetadataChange::Create | MetadataChange::Link => FileChange::Created,
                     MetadataChange::Remove => FileChange::Removed,
@@ -129,6 +140,15 @@ impl TimelineEventConverter {
             _ => return,
         };
         timeline.push(at, Some(who), what);
+    }
+}
+
+/// A path of a disk as its node sees it, without the first slash.
+fn shown_path<'a>(timeline: &Timeline, stored: &'a str) -> Cow<'a, str> {
+    match timeline.guests {
+        #[cfg(supervises)]
+        Some(_) => process::path_of_stored(stored).to_string_lossy().trim_matches('/').to_owned().into(),
+        _ => stored.into(),
     }
 }
 

@@ -18,6 +18,11 @@ impl Testbed {
     pub fn name_messages(&mut self, name: impl Fn(&[u8]) -> Option<String> + 'static) {
         self.message_namer = Some(Rc::new(name));
     }
+
+    #[cfg(supervises)]
+    pub(crate) fn names_messages(&self) -> bool {
+        self.message_namer.is_some()
+    }
 }
 
 /// A packet in a timeline.

@@ -8,7 +8,7 @@ use std::rc::Rc;
 use contract::{Address, ClientId, Time};
 use program::Node;
 use regex_lite::Regex;
-use timeline::{NodeNames, Recorder, What};
+use timeline::{Clue, NodeNames, Recorder, What};
 
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
@@ -17,10 +17,12 @@ use crate::hash::mix_bytes;
 use crate::report::limit::{Exceeded, GuestResource};
 use crate::report::{Ending, Violation, lasting};
 use crate::spec::{CommandSpec, ServiceSpec};
-use crate::text::shown;
+use crate::text::{shown, shown_up_to};
 
 /// The output of one machine in a whole run.
 const OUTPUT_BYTES_MAX: u64 = 64 << 20;
+/// How much of a line a timeline keeps.
+const LINE_CHARACTERS_MAX: usize = 2000;
 /// A control sequence, such as one that sets a colour (ECMA-48, §5.4).
 const CONTROL_SEQUENCE: &str = "\x1b\\[[0-?]*[ -/]*[@-~]";
 
@@ -125,6 +127,11 @@ impl OutputLog {
         self.recorder.with(|timeline| timeline.push(at, Some(machine), What::Prompt(Rc::new(text))));
     }
 
+    /// Records possible causes of the failure for its story.
+    pub(crate) fn add_clues(&self, clues: impl FnOnce() -> Vec<Clue>) {
+        self.recorder.with(|timeline| timeline.guests.as_mut().map(|guests| guests.clues.extend(clues())));
+    }
+
     /// Some programs colour their output for any terminal, which must not hide a line from a pattern.
     pub(super) fn without_colours<'a>(&self, line: &'a str) -> Cow<'a, str> {
         if line.contains('\x1b') { self.control_sequence.replace_all(line, "") } else { line.into() }
@@ -171,7 +178,7 @@ impl Deployment {
     /// Adds a line to a machine's output, without giving it a meaning.
     pub(super) fn log(&self, node: &Node, line: &str) {
         let machine = address(node);
-        let logged = || What::Log(Rc::new(shown(line)));
+        let logged = || What::Log(Rc::new(shown_up_to(line, LINE_CHARACTERS_MAX)));
         self.output.recorder.with(|timeline| timeline.push(self.now(), Some(machine), logged()));
         if self.output.store(machine, self.now(), line) > OUTPUT_BYTES_MAX {
             let resource = GuestResource::Output;

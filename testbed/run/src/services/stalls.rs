@@ -6,7 +6,7 @@ use std::time::Duration;
 use contract::{NodeId, Time};
 use process::{CodeSite, Linux};
 use sim::code::StallRule;
-use timeline::NodeNames;
+use timeline::{Clue, NodeNames};
 
 use super::deployment::Deployment;
 use crate::report::ThreadStall;
@@ -135,6 +135,15 @@ impl StallLog {
             until: record.ended.unwrap_or(end),
         };
         self.records.iter().map(stall).collect()
+    }
+
+    /// The latest stall at each place up to a time, unless there are too many places to suspect any.
+    pub(crate) fn clues(&self, names: &NodeNames, until: Time) -> Vec<Clue> {
+        let earlier = self.records.iter().filter(|record| record.began <= until);
+        let latest = BTreeMap::from_iter(earlier.map(|record| (record.site.place(), record)));
+        let clue =
+            |record: &StallRecord| Clue::new(record.began, record.node, record.lines(names).join("\n"));
+        if latest.len() > NAMED_MAX { Vec::new() } else { latest.into_values().map(clue).collect() }
     }
 
     /// The lines that a violation gets.

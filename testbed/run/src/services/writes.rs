@@ -11,8 +11,9 @@ use contract::kv::{Op, Ret};
 use contract::{Bytes, NodeId, Time};
 use process::path_of_stored;
 use sim::DiskEntry;
-use timeline::NodeNames;
+use timeline::{Clue, FileAction, NodeNames, Recorder};
 
+use crate::observe::{self, traffic};
 use crate::report::{DataLoss, LossCause, Violation};
 use crate::spec::RunSpec;
 use crate::workload::kv::value_labels;
@@ -95,6 +96,7 @@ pub(crate) struct WriteLedger {
     nodes: BTreeMap<NodeId, NodeLedger>,
     values: BTreeMap<Vec<u8>, ClientWrite>,
     losses: Vec<Loss>,
+    recorder: Recorder,
 }
 
 /// A loss so far as it is known when its node goes down. An acknowledgement may still be on its way.
@@ -114,7 +116,7 @@ fn label(op: &Op) -> Option<&[u8]> {
 }
 
 impl WriteLedger {
-    pub(crate) fn new(spec: &RunSpec) -> Self {
+    pub(crate) fn new(spec: &RunSpec, recorder: Recorder) -> Self {
         Self {
             quorum: spec.served_nodes().len() / 2 + 1,
             names: spec.node_names(),
@@ -123,7 +125,12 @@ impl WriteLedger {
             nodes: BTreeMap::new(),
             values: BTreeMap::new(),
             losses: Vec::new(),
+            recorder,
         }
+    }
+
+    fn record(&self, node: NodeId, at: Time, file: u64, action: impl FnOnce() -> FileAction) {
+        observe::of_guests(&self.recorder, at, |guests| guests.use_file(at, node, file, action()));
     }
 
     pub(crate) fn invoke(&mut self, at: Time, op: &Op) {
@@ -149,6 +156,9 @@ impl WriteLedger {
     }
 
     pub(crate) fn write(&mut self, node: NodeId, at: Time, file: u64, offset: u64, bytes: &[u8]) {
+        self.record(node, at, file, || {
+            FileAction::Write(offset..offset + bytes.len() as u64, traffic::text::printable(bytes).into())
+        });
         let mut samples = vec![(offset, bytes[..bytes.len().min(SAMPLE_BYTES)].to_vec())];
         for (start, label) in value_labels(bytes) {
             // A later copy of a synced value, such as a page of a tree, may be lost without harm.
@@ -175,6 +185,7 @@ impl WriteLedger {
     }
 
     pub(crate) fn range_sync_begins(&mut self, node: NodeId, at: Time, file: u64, bytes: Range<u64>) {
+        self.record(node, at, file, || FileAction::Sync(bytes.clone()));
         let pages = |bytes: Range<u64>| bytes.start / PAGE_BYTES..bytes.end.div_ceil(PAGE_BYTES);
         let synced = pages(bytes);
         for write in self.writes_to(node, file).filter(|write| write.sync.cause() == LossCause::NoSync) {
@@ -185,6 +196,7 @@ impl WriteLedger {
     }
 
     pub(crate) fn sync_fails(&mut self, node: NodeId, at: Time, file: u64) {
+        self.record(node, at, file, || FileAction::FailedSync);
         self.writes_to(node, file)
             .filter(|write| matches!(write.sync, SyncState::Began(_)))
             .for_each(|write| write.sync = SyncState::Failed(at));
@@ -345,6 +357,10 @@ impl WriteLedger {
                 Some(ClientWrite { op, .. }) => format!("the value of {op} was lost:"),
                 None => "a power loss undid this, which may be the cause:".to_owned(),
             };
+            let text = format!("{heading} {}", self.names.reword(&loss.sentences.join("; ")));
+            let mut clue = Clue::new(loss.data.at, loss.data.node, text);
+            clue.is_direct = is_named(loss);
+            observe::of_guests(&self.recorder, clue.at, |guests| guests.clues.push(clue));
             violation.evidence.push(heading);
             violation.evidence.extend(loss.sentences.iter().map(|it| format!("  {}", self.names.reword(it))));
             let is_acknowledged = write.is_some_and(|write| write.acknowledged.is_some());
