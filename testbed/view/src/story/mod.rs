@@ -14,6 +14,7 @@
 //! | `recovery` | state that a crash erased |
 //! | `snapshots` | a snapshot, from its creation to its installation |
 //! | `files` | writes, flushes and renames before a crash, and reads after it |
+//! | `guests` | the failing value in the messages, files and output of unmodified programs |
 //! | `stall` | what a cluster repeats instead of making progress |
 //!
 //! A script may mark its own steps instead (`scenes.rs`).
@@ -22,10 +23,10 @@
 
 mod draft;
 mod files;
+mod guests;
 mod leaders;
 mod log;
 mod operations;
-mod output;
 mod rank;
 mod reaction;
 mod recovery;
@@ -143,13 +144,17 @@ fn explain(draft: &mut Draft<'_>, blame: &Blame) {
             true => stall::tell(draft),
             false => operations::tell(draft, &named),
         }
-        rank::add_context(draft);
         let end =
             Reaction::told(blame.at, draft.timeline.events_to_failure() - 1, "The run ends.".to_owned());
+        add_context(draft, blame);
         return draft.extra.push(Reaction { rank: Importance::Failure, ..end });
     }
     let is_seen_by_client = matches!(draft.steps[draft.failing()].who, Some(Address::Client(_)));
     if !(is_seen_by_client && (statements::tell(draft, &named) || transactions::tell(draft))) {
+        if draft.timeline.guests.is_some() {
+            // Many witnesses would leave no room for messages.
+            named = guests::ends(named, 2, 3);
+        }
         operations::tell(draft, &named);
     }
     if !is_seen_by_client {
@@ -173,11 +178,15 @@ fn explain(draft: &mut Draft<'_>, blame: &Blame) {
         }
     }
     files::tell(draft);
-    if !draft.timeline.names.all().is_empty() {
-        output::tell(draft);
-    }
     draft.steps.last_mut().into_iter().for_each(|last| last.rank = Importance::Failure);
-    rank::add_context(draft);
+    add_context(draft, blame);
+}
+
+fn add_context(draft: &mut Draft<'_>, blame: &Blame) {
+    match &draft.timeline.guests {
+        Some(record) => guests::tell(draft, record, blame),
+        None => rank::add_context(draft),
+    }
 }
 
 /// Tells what is odd about the message that raised the failure, and what its sender had sent before.

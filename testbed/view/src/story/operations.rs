@@ -33,6 +33,10 @@ pub(super) fn tell(draft: &mut Draft<'_>, operations: &[usize]) {
             .into_iter()
             .flatten()
             .for_each(|step| draft.steps[step].raise(Importance::Evidence));
+        // A command answers some time after its input, so its steps have no parents. `guests/` tells its messages.
+        if draft.timeline.guests.is_some() && draft.timeline.groups() == 0 {
+            continue;
+        }
         let is_culprit = operation == operations[0];
         let arrivals = invoked.map_or_else(Vec::new, |invoked| follow_request(draft, invoked));
         let Some(answered) = returned.and_then(|returned| draft.parent(returned)) else { continue };

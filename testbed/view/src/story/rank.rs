@@ -10,7 +10,7 @@ use super::reaction::Reaction;
 
 /// How many steps a story without a known cause has, if that much happened.
 const STEPS_MIN: usize = 10;
-const STEPS_MAX: usize = 30;
+pub(super) const STEPS_MAX: usize = 30;
 /// How many faults and elections accompany the steps that led to a failure.
 const CONTEXT_MAX: usize = 12;
 /// How many earlier faults with a lasting effect, such as a clock's jump, are context too.
@@ -79,9 +79,15 @@ fn of_change(reaction: &Reaction<'_>, after: &Holding) -> Importance {
 
 /// Raises the faults and elections that overlap the steps that led to the failure.
 pub(super) fn add_context(draft: &mut Draft<'_>) {
-    let timeline = draft.timeline;
     let told = draft.steps.iter().chain(&draft.extra).filter(|it| it.rank >= Importance::Related);
-    let Some(from) = told.map(|reaction| reaction.at).min() else { return };
+    if let Some(from) = told.map(|reaction| reaction.at).min() {
+        add_context_since(draft, from);
+    }
+}
+
+/// Raises the latest faults and elections that last beyond a time.
+pub(super) fn add_context_since(draft: &mut Draft<'_>, from: Time) {
+    let timeline = draft.timeline;
     let (mut left, mut lasting, mut has_leader) = (CONTEXT_MAX, LASTING_MAX, false);
     for reaction in draft.steps.iter_mut().rev() {
         let band =

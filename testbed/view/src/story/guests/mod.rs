@@ -1,0 +1,138 @@
+//! The story of unmodified programs. Nothing is known of their state, so it follows the text of the failing value.
+//!
+//! `subject.rs` finds that value. The other modules offer steps, and the most relevant ones fill the story.
+
+mod datagrams;
+mod output;
+mod requests;
+mod subject;
+mod transfer;
+mod writes;
+
+use std::cmp::Reverse;
+
+use contract::Time;
+use timeline::{Blame, Clue, Detail, GuestRecord, Timeline, What};
+
+use self::subject::Subject;
+use super::draft::Draft;
+use super::rank::{self, Importance, STEPS_MAX};
+use super::reaction::{Reaction, Suspicion};
+use crate::wording::plain;
+
+/// How many of the latest exits, stalls and errors of disks are told.
+const PROMPTS_MAX: usize = 4;
+/// How many faults are told as the circumstances of a suspicious step.
+const FAULTS_MAX: usize = 2;
+/// This many steps about faults and files stay, however many offers there are.
+const CONTEXT_MIN: usize = 9;
+/// Background fills a story only up to this many steps.
+const STEPS_WITH_BACKGROUND: usize = 22;
+
+/// How much a step has to do with the failure, in ascending order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Relevance {
+    /// It happens at about the same time as a fault or the failure.
+    Background,
+    /// It is about the same key, or belongs to a failing operation.
+    Near,
+    /// It holds the failing value.
+    Value,
+}
+
+/// A step that the story may tell.
+type Offer = (Relevance, Reaction<'static>);
+
+/// Adds the clues and the context to the steps that are chosen already, and fills the room that is left.
+pub(super) fn tell(draft: &mut Draft<'_>, guests: &GuestRecord, blame: &Blame) {
+    let timeline = draft.timeline;
+    let transfers = transfer::all(draft, guests);
+    let subject = Subject::of(timeline, blame, &transfers);
+    // The steps of SQL clients are their statements already.
+    let has_statements = timeline.notes().any(|(_, note)| matches!(note.detail, Detail::Statement(_)));
+    let mut offers =
+        if has_statements { Vec::new() } else { requests::offers(timeline, &subject, &transfers) };
+    offers.extend(datagrams::offers(timeline, &subject, &transfers));
+    offers.extend(writes::offers(timeline, guests, &subject));
+    let suspects = Vec::from_iter(
+        offers.iter().filter(|(_, step)| step.suspicion > Suspicion::None).map(|(_, step)| step.at),
+    );
+    offers.extend(output::offers(timeline, &subject, &suspects));
+
+    for clue in guests.clues.iter().filter(|clue| (timeline.span().0..=blame.at).contains(&clue.at)) {
+        tell_clue(draft, clue);
+    }
+    let prompts = draft.steps.iter_mut().rev().filter(|step| matches!(step.cause, Some(What::Prompt(_))));
+    for prompt in prompts.take(PROMPTS_MAX) {
+        prompt.raise(Importance::Related);
+    }
+    // A shrunk run needs each of its faults, however early.
+    rank::add_context_since(draft, Time::ZERO);
+    if let Some(first) = suspects.iter().min() {
+        tell_faults_at(draft, *first);
+    }
+    fill(draft, offers);
+}
+
+/// Tells the latest faults that are in force at a time. A run that is not shrunk has many later ones.
+fn tell_faults_at(draft: &mut Draft<'_>, at: Time) {
+    let bands = draft.timeline.bands.iter().rev();
+    for band in bands.filter(|band| (band.from..=band.until.unwrap_or(at)).contains(&at)).take(FAULTS_MAX) {
+        let is_start = |step: &&mut Reaction<'_>| {
+            step.at == band.from && matches!(step.cause, Some(What::Fault(_) | What::Down(_)))
+        };
+        if let Some(step) = draft.steps.iter_mut().find(is_start) {
+            step.raise(Importance::Evidence);
+        }
+    }
+}
+
+fn fill(draft: &mut Draft<'_>, mut offers: Vec<Offer>) {
+    let count = |least| draft.steps.iter().chain(&draft.extra).filter(|it| it.rank >= least).count();
+    let mut told = count(Importance::Context);
+    // Offers may displace the earliest context, but not the steps of replicas.
+    let context = if draft.timeline.groups() == 0 { told - count(Importance::Evidence) } else { 0 };
+    offers.sort_by_key(|(relevance, step)| Reverse((step.suspicion, *relevance, step.at)));
+    for (relevance, mut step) in offers {
+        let room = match relevance {
+            Relevance::Background => STEPS_WITH_BACKGROUND,
+            Relevance::Near | Relevance::Value => STEPS_MAX + context.saturating_sub(CONTEXT_MIN),
+        };
+        if told < room {
+            step.raise(Importance::Evidence);
+            draft.extra.push(step);
+            told += 1;
+        }
+    }
+}
+
+fn tell_clue(draft: &mut Draft<'_>, clue: &Clue) {
+    let suspicion = if clue.is_direct { Suspicion::Strong } else { Suspicion::Weak };
+    let is_it = |step: &Reaction<'_>| {
+        step.at == clue.at && matches!(step.cause, Some(What::Down(_) | What::Prompt(_)))
+    };
+    match draft.last_of(clue.node.into(), draft.all(), &is_it) {
+        Some(step) => draft.steps[step].hint(suspicion, plain(&clue.text)),
+        None => {
+            let text = plain(&clue.text);
+            let mut step =
+                step_at(draft.timeline, clue.at, format!("{}.", text.lines().next().unwrap_or_default()));
+            step.hint(suspicion, text);
+            draft.extra.push(step);
+        }
+    }
+}
+
+/// A step that has no event of its own.
+fn step_at(timeline: &Timeline, at: Time, text: String) -> Reaction<'static> {
+    Reaction::told(at, timeline.events.partition_point(|event| event.at <= at).saturating_sub(1), text)
+}
+
+/// The first and the last of some items: how a value came, and what became of it.
+pub(super) fn ends<T>(items: impl IntoIterator<Item = T>, first: usize, last: usize) -> Vec<T> {
+    let mut items = Vec::from_iter(items);
+    if items.len() > first + last {
+        items.drain(first..items.len() - last);
+    }
+    items
+}
