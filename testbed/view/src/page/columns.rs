@@ -45,7 +45,11 @@ struct TextTable {
 
 impl TextTable {
     fn intern(&mut self, text: impl Display) -> i64 {
-        *self.indices.entry(shortened(text.to_string(), TEXT_MAX)).or_insert_with_key(|text| {
+        self.intern_whole(shortened(text.to_string(), TEXT_MAX))
+    }
+
+    fn intern_whole(&mut self, text: String) -> i64 {
+        *self.indices.entry(text).or_insert_with_key(|text| {
             self.all.push(text.clone());
             self.all.len() as i64 - 1
         })
@@ -93,6 +97,8 @@ struct OperationColumns {
 #[serde(rename_all = "camelCase")]
 pub(super) struct TimelineColumns {
     counts_steps: bool,
+    /// Whether the nodes are unmodified programs.
+    has_guests: bool,
     nodes: u16,
     /// Empty unless the nodes have names of their own.
     node_names: Vec<String>,
@@ -127,6 +133,7 @@ impl TimelineColumns {
             timeline.operations.first().filter(|_| timeline.nodes == 0).map_or(0, |first| first.invoked.0);
         let mut columns = Self {
             counts_steps: timeline.counts_steps,
+            has_guests: timeline.guests.is_some(),
             nodes: timeline.nodes,
             node_names: timeline.names.all().to_vec(),
             groups: timeline.groups(),
@@ -229,7 +236,12 @@ impl TimelineColumns {
             self.events.at.0.push(self.time(event.at));
             self.events.lane.push(event.who.map_or(-1, |who| self.lane(who)));
             self.events.kind.push(kind);
-            self.events.text.push(text.map_or(-1, |text| self.texts.intern(text)));
+            self.events.text.push(match (text, &event.what) {
+                (None, _) => -1,
+                // A search must find a command's line as it was printed. The run has bounded its length.
+                (Some(line), What::Log(_)) if self.has_guests => self.texts.intern_whole(line),
+                (Some(text), _) => self.texts.intern(text),
+            });
             self.events.link.push(link);
         }
     }

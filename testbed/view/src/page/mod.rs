@@ -35,6 +35,8 @@ const SCRIPT: &str = concat!(
     include_str!("assets/axis.js"),
     include_str!("assets/lanes.js"),
     include_str!("assets/rates.js"),
+    include_str!("assets/room.js"),
+    include_str!("assets/output.js"),
     include_str!("assets/diagram.js"),
     include_str!("assets/panels.js"),
     include_str!("assets/player.js"),

@@ -7,6 +7,9 @@ const OVERVIEW = 20;
 const LANES_TOP = 66;
 // With more events in view than this many per pixel, arrows would merge into a blur.
 const EVENTS_PER_PIXEL_MAX = 4;
+// With less room than this for each arrow, only the arrows of steps get labels.
+const ARROW_PIXELS_MIN = 30;
+const BADGE_RADIUS = 9.5;
 
 class Diagram {
   constructor(run, axis) {
@@ -62,6 +65,8 @@ class Diagram {
     const { from, until } = run.operations;
     const operations = range(0, from.length).filter((place) => from[place] <= this.until && until[place] >= this.from);
 
+    this.room = new Room({ left: this.gutter, top: OVERVIEW, right: this.width, bottom: this.height });
+    this.arrows = [];
     this.drawOverview();
     for (const { name, height, y } of this.lanes.rows) if (height > 10) this.label(name, 8, y, 'ink');
     pen.save();
@@ -75,6 +80,7 @@ class Diagram {
       range(0, run.nodes).forEach((node) => this.drawDisk(node));
       this.drawEvents(cursor, past);
     }
+    if (run.hasGuests && !past) for (const send of this.toldMessages()) this.drawMessage(send, run.fate[send], 1, 1.8);
     range(0, run.groups ? run.nodes : 0).forEach((node) => this.drawReplica(group, node));
     const bars = this.drawOperations(operations);
     if (run.blame) this.drawOrder(run.blame);
@@ -82,6 +88,8 @@ class Diagram {
     this.box('accent', 0.9, this.x(run.at[cursor]) - 0.5, OVERVIEW + 24, 1, this.height);
     this.labelOperations(bars);
     this.drawSteps(cursor);
+    if (run.hasGuests) this.labelArrows();
+    this.drawLogMarks();
     pen.restore();
     [this.inks.last, pen.textAlign] = [null, 'right'];
     for (const [text, y] of this.levels) this.label(text, this.gutter - 4, y, 'dim');
@@ -124,6 +132,7 @@ class Diagram {
   label(text, x, y, name, room = Infinity, backing = null) {
     if (room < 24) return 0;
     const whole = this.pen.measureText(text).width;
+    this.room.take({ left: x - 1, top: y - 6, right: x + Math.min(whole, room) + 1, bottom: y + 6 });
     if (backing) this.box(backing, 0.85, x - 2, y - 6, Math.min(whole, room) + 4, 12);
     this.ink(name);
     this.pen.fillText(whole <= room ? text : `${text.slice(0, Math.max((text.length * room) / whole - 3, 1))}…`, x, y);
@@ -254,12 +263,20 @@ class Diagram {
       const [kind, send] = [run.kind[event], run.sendOf(event)];
       if (send >= 0) draw(send, event);
       else if (kind === KIND.send && !(run.fate[event] > 0 && run.fate[event] < this.end)) draw(event, run.fate[event]);
-      else if (kind !== KIND.send && !isOfDisk(kind)) {
+      else if (kind !== KIND.send && kind !== KIND.log && !isOfDisk(kind)) {
         const point = [this.x(run.at[event]), this.y(run.lane[event])];
-        if (kind === KIND.log) this.label('¶', point[0] - 3, (point[1] -= 14), 'accent');
-        else this.box('dim', usual, point[0] - 1.5, point[1] - 1.5, 3, 3);
+        this.box('dim', usual, point[0] - 1.5, point[1] - 1.5, 3, 3);
         this.targets.push({ a: point, event });
       }
+    }
+  }
+
+  drawLogMarks() {
+    const { run } = this;
+    for (const event of this.isDense ? [] : range(this.first, this.end).filter((own) => run.kind[own] === KIND.log)) {
+      const [x, y] = [this.x(run.at[event]), this.y(run.lane[event]) - 14];
+      if (this.room.isFree({ left: x - 3, top: y - 6, right: x + 4, bottom: y + 6 })) this.label('¶', x - 3, y, 'accent');
+      this.targets.push({ a: [x, y], event });
     }
   }
 
@@ -282,6 +299,7 @@ class Diagram {
       if (run.fate[send] !== end) this.label('2×', b[0] + 3, b[1] - Math.sign(y - a[1]) * 9, type.colour);
     }
     this.targets.push({ a, b, event: end || send });
+    if (b[0] >= this.gutter && a[0] <= this.width) this.arrows.push({ send, a, b });
   }
 
   // Returns the bars that it drew. Those that show the failure come last, so that they lie on top.
@@ -364,22 +382,54 @@ class Diagram {
     });
   }
 
-  // Draws a numbered badge for each step of the story.
+  // Draws a numbered badge for each step of the story. One that would cover a label moves aside, with a line to its event.
   drawSteps(cursor) {
     const { story, at, lane } = this.run;
-    this.pen.textAlign = 'center';
-    const badge = ({ event, breaks }, place) => {
+    const badges = story.flatMap((step, place) => {
+      const anchor = [this.x(at[step.event]), this.y(lane[step.event])];
       // On a client's lane, raise the badge so that it does not hide the operation.
-      const point = [this.x(at[event]), this.y(lane[event]) - (lane[event] < this.run.nodes ? 0 : 17)];
-      this.ink('card');
-      this.dot(...point, 9.5);
+      const wanted = [anchor[0], anchor[1] - (lane[step.event] < this.run.nodes ? 0 : 17)];
+      const point = anchor[0] >= this.gutter && anchor[0] <= this.width && this.room.takeNear(wanted, BADGE_RADIUS);
+      return point ? [{ ...step, place, anchor, point }] : [];
+    });
+    this.ink('dim', 0.7);
+    for (const { anchor, point } of badges) this.line([anchor, point]);
+    this.pen.textAlign = 'center';
+    for (const { event, breaks, suspect, sentence, place, point } of badges) {
+      this.ink(suspect ? 'fault' : 'card');
+      this.dot(...point, BADGE_RADIUS);
       this.ink(breaks ? 'bad' : event === cursor ? 'accent' : 'dim');
-      this.dot(...point, 8.5);
-      this.label(String(place + 1), point[0], point[1] + 0.5, 'card');
-      this.targets.push({ a: point, event, tip: () => story[place].sentence, pull: 8 });
-    };
-    story.forEach(badge);
-    story.forEach((step, place) => step.event === cursor && badge(step, place));
+      this.dot(...point, BADGE_RADIUS - (suspect ? 2 : 1));
+      this.ink('card');
+      this.pen.fillText(place + 1, point[0], point[1] + 0.5);
+      this.targets.push({ a: point, event, tip: () => sentence, pull: 8 });
+    }
+    this.pen.textAlign = 'start';
+  }
+
+  // Returns the send events of the messages that the steps tell.
+  toldMessages() {
+    const { run } = this;
+    return run.story.map(({ event }) => (run.kind[event] === KIND.send ? event : run.sendOf(event))).filter((send) => send >= 0);
+  }
+
+  // Writes the words of messages beside their arrows, where there is room. Those of steps come first.
+  labelArrows() {
+    const { run, arrows, room } = this;
+    const told = new Set(this.toldMessages());
+    const others = arrows.length * ARROW_PIXELS_MIN < this.width ? arrows.filter(({ send }) => !told.has(send)) : [];
+    const labelled = new Set();
+    for (const { send, a, b } of [...arrows.filter(({ send }) => told.has(send)), ...others]) {
+      const text = run.texts[run.text[send]];
+      const width = clamp(this.pen.measureText(text).width, 24, 130);
+      const beside = (share) => {
+        const [x, y] = [0, 1].map((axis) => a[axis] + share * (b[axis] - a[axis]));
+        return { left: x + 2, top: y - 6, right: x + width + 6, bottom: y + 6 };
+      };
+      const place = !labelled.has(send) && [0.5, 0.3, 0.7].map(beside).find((own) => room.isFree(own));
+      if (place) this.label(text, place.left + 2, place.top + 6, told.has(send) ? 'ink' : 'dim', width, 'card');
+      labelled.add(send);
+    }
   }
 
   // Returns the hover or click target at a point, or null. A nearby line or dot wins over an area (a target with

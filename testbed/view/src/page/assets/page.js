@@ -62,10 +62,10 @@ async function start() {
 addEventListener('resize', () => player?.update());
 matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => player?.update());
 addEventListener('keydown', (press) => {
-  // Leave the keys to a focused drop-down or scrolling table, which needs the arrow keys itself.
+  // Leave the keys to a focused drop-down, search field or scrolling table, which needs them itself.
   // AltGr does not count as a modifier, because some keyboards need it to type brackets.
   const isChord = (press.ctrlKey || press.metaKey || press.altKey) && !press.getModifierState('AltGraph');
-  if (!isChord && !press.target.closest('select, .scroll') && player?.press(press.key)) press.preventDefault();
+  if (!isChord && !press.target.closest('select, [type=search], .scroll') && player?.press(press.key)) press.preventDefault();
 });
 start().catch((error) => {
   main.replaceChildren(el('p', { role: 'alert' }, `This page cannot be shown: ${error.message}. It needs a browser of 2023 or later.`));

@@ -26,6 +26,7 @@ function logCell(run, holding, index) {
 function nodesPanel(run, group, cursor) {
   const held = range(0, run.nodes).map((node) => run.holdingAt(group, node, cursor));
   const columns = logColumns(run, held.filter((holding) => holding >= 0));
+  const hasCommits = run.holdings.commit.some((index) => index > 0);
   const row = (holding, node) => {
     const [request, crash] = [run.disk, run.crashes].map((events) => run.latest(events[node], cursor));
     const disk = [
@@ -34,8 +35,8 @@ function nodesPanel(run, group, cursor) {
     ];
     return el('tr', {},
       el('th', { scope: 'row', class: 'short' }, run.names[node]),
-      el('td', { class: 'short' }, holding >= 0 ? run.standing(holding) : run.isDown(node, cursor) ? 'down' : run.groups ? 'no role' : 'up'),
-      el('td', {}, run.holdings.commit[holding]),
+      el('td', { class: 'short' }, holding >= 0 ? run.standing(holding) : run.isDown(node, cursor) ? 'down' : 'no role'),
+      hasCommits && el('td', {}, run.holdings.commit[holding]),
       columns.map(([from]) => logCell(run, holding, from)),
       el('td', { class: 'dim wide' }, disk.filter(Boolean).join(' ')));
   };
@@ -43,7 +44,7 @@ function nodesPanel(run, group, cursor) {
   const key = (state, text) => el('span', {}, el('span', { class: `entry ${state} c1` }, 'e1'), text);
   return [
     el('h2', {}, `Nodes and their logs${run.groups > 1 ? ` in group g${group}` : ''} at ${run.time(run.at[cursor])}`),
-    table('Nodes', ['Node', 'Role', 'Commit', ...indices, 'Disk and last crash'], held.map(row)),
+    table('Nodes', ['Node', 'Role', ...(hasCommits ? ['Commit'] : []), ...indices, 'Disk and last crash'], held.map(row)),
     el('p', { class: 'legend' }, columns.length > 0 && [
       key('committed', 'committed'), key('uncommitted', 'not committed'), key('unwritten', 'being written'),
       el('span', {}, 'e2 is term 2, and 7@e2 is its entry at index 7'),
@@ -92,20 +93,20 @@ function operationsPanel(run, select) {
 }
 
 // The first few steps that are likely causes of the failure.
-function suspectsPanel({ story }, select) {
+function suspectsPanel({ story, hasGuests }, select) {
   const line = (step) => el('div', {},
     el('button', { class: 'link', click: () => select(step.event) }, `Step ${story.indexOf(step) + 1}`), ' ',
-    prose(step.bends.join(' ')));
+    prose(step.bends.join(hasGuests ? '\n' : ' ')));
   const suspects = story.filter(({ suspect }) => suspect).slice(0, SUSPECTS);
   return suspects.length > 0 && el('div', { id: 'suspects', class: 'law bends' }, el('b', {}, 'Look first at'), suspects.map(line));
 }
 
-function storyItem(run, { event, sentence, results, holds, bends, breaks }, place, select) {
+function storyItem(run, { at, event, sentence, results, holds, bends, breaks }, place, select) {
   return el('li', {},
     el('button', { click: () => select(event) },
       el('span', { class: breaks ? 'badge broken' : 'badge' }, place + 1),
       el('span', {},
-        !run.countsSteps && el('span', { class: 'dim' }, `${run.time(run.at[event], 3)} `),
+        !run.countsSteps && el('span', { class: 'dim' }, `${run.time(at - run.origin, 3)} `),
         prose(sentence),
         bends.map((law) => el('span', { class: 'law bends' }, el('b', {}, 'Suspicious '), prose(law))),
         breaks && el('span', { class: 'law breaks' }, el('b', {}, 'Violation '), breaks),

@@ -3,6 +3,8 @@
 // Pixels per moment of the axis when the page opens. The view zooms out to the minimum if the whole story then fits.
 const MOMENT_PIXELS = 12;
 const MOMENT_PIXELS_MIN = 6;
+// The first view also holds the steps that led to the likely cause, such as a write before its loss.
+const STEPS_BEFORE_CAUSE = 6;
 
 class Player {
   constructor(run) {
@@ -52,7 +54,7 @@ class Player {
       el('input', { type: 'checkbox', class: it.colour, checked: '', change: after(({ target }) => (it.isHidden = !target.checked)) }), it.name);
     const marks = [
       run.types.length > 0 && ['× lost', '⊥ cut off', '2× repeated', '┊ in flight'],
-      run.groups > 0 && '✓ commit index',
+      run.holdings.commit.some((index) => index > 0) && '✓ commit index',
       run.disk.some((events) => events.length) && '▁╻ disk queue, flush',
       run.kind.includes(KIND.log) && '¶ log line',
       run.blame?.order.length > 0 && el('span', { class: 'good' }, '●─● longest linearization'),
@@ -63,6 +65,7 @@ class Player {
     this.figures = el('section', { id: 'figures' });
     this.events = el('section', { id: 'events' });
     this.story = el('ol', { id: 'story' }, run.story.map((step, place) => storyItem(run, step, place, after((event) => this.visit(event)))));
+    this.output = run.kind.includes(KIND.log) ? new OutputPanel(run, after((event) => this.visit(event))) : null;
     // The figure of a script's step says more than the table of nodes.
     const hasScenes = run.countsSteps && run.figures.length > 0;
     const window = `This page holds a window, from ${run.time(run.at[0], 3)} to ${run.time(run.at.at(-1), 3)}. It leaves out ${number(run.leftOut)} events.`
@@ -78,7 +81,8 @@ class Player {
             el('div', { class: 'stage' }, this.diagram.canvas, this.tip),
             el('p', { class: 'legend' }, run.types.slice(0, 24).map(type), marks.flat().map((mark) => mark && el('span', {}, mark))),
             this.status),
-          hasScenes ? this.figures : run.nodes > 0 && this.nodes),
+          hasScenes ? this.figures : run.holdings.role.length > 0 && this.nodes,
+          this.output?.element),
         el('section', { class: 'steps' }, el('div', { class: 'card' },
           el('h2', {}, run.blame ? 'How it came about' : 'Main steps'),
           this.story,
@@ -98,6 +102,7 @@ class Player {
   }
 
   move(event = this.cursor, withPast = this.past !== null) {
+    this.openingStep = undefined;
     this.cursor = clamp(event, 0, this.run.length - 1);
     this.past = withPast ? this.run.causalPast(this.cursor) : null;
     this.group = this.run.groupOf(this.cursor) ?? this.group;
@@ -127,8 +132,12 @@ class Player {
     const since = (at) => countUpTo(axis.moments, end) - countUpTo(axis.moments, at);
     const wishes = [since(run.at[run.story[0]?.event]), since(run.operations.from[run.named[0]])];
     const fits = wishes.find((moments, place) => moments * MOMENT_PIXELS_MIN <= width * (place + 1)) ?? 0;
-    axis.showBefore(end, Math.max(fits, Math.round(width / MOMENT_PIXELS / (run.nodes ? 1 : 3))));
+    // A command's cause often lies long before its failure. The arrows of steps stay visible in a wide view.
+    const cause = run.hasGuests && (run.story.find(({ suspect }) => suspect) ?? run.story[0]);
+    const lead = cause ? since(run.at[run.story[Math.max(run.story.indexOf(cause) - STEPS_BEFORE_CAUSE, 0)].event]) : 0;
+    axis.showBefore(end, Math.max(fits, lead, Math.round(width / MOMENT_PIXELS / (run.nodes && !run.hasGuests ? 1 : 3))));
     this.move(this.start, false);
+    this.openingStep = cause?.suspect ? run.story.indexOf(cause) : undefined;
   }
 
   // Runs the command bound to a key. Returns false if there is none.
@@ -203,10 +212,12 @@ class Player {
       diagram.isDense && ` Zoom in or choose a step to see ${run.nodes ? 'messages' : 'all operations'}.`));
     this.nodes.replaceChildren(...nodesPanel(run, this.group, cursor));
     this.figures.replaceChildren(...figuresPanel(run, this.group, cursor));
+    this.output?.follow(cursor);
     this.events.replaceChildren(...eventsPanel(run, cursor, past));
     [...story.children].forEach((item, place) => item.firstChild.setAttribute('aria-current', place === step && 'step'));
     // Scroll the story list by hand, because `scrollIntoView` would also scroll the page.
     const item = story.children[step];
     if (item) story.scrollTop = clamp(story.scrollTop, item.offsetTop + item.offsetHeight - story.clientHeight, item.offsetTop);
+    if (this.openingStep !== undefined) story.scrollTop = story.children[this.openingStep].offsetTop - story.clientHeight / 3;
   }
 }

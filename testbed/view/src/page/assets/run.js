@@ -71,7 +71,9 @@ class Run {
         this.lanes = Math.max(this.lanes, link[event] + 1);
         const text = this.text[event];
         if (!this.typeOfText[text]) {
-          const name = /^(?:g\d+ )?([\w-]*)/.exec(this.texts[text])[1] || 'other';
+          // A command's reply may begin with a value, which is no type. A status of HTTP is one.
+          const pattern = this.hasGuests ? /^(\d{3}(?= [A-Z])|[A-Za-z]\w*(?=[ ;]|$)|)/ : /^(?:g\d+ )?([\w-]*)/;
+          const name = pattern.exec(this.texts[text])[1] || 'other';
           if (!types.has(name)) types.set(name, { name, colour: colourOfType(name), count: 0 });
           this.typeOfText[text] = types.get(name);
         }
