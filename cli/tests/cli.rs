@@ -47,6 +47,8 @@ mod shards;
 #[cfg(feature = "sql")]
 mod sql;
 mod storage;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod stories;
 #[cfg(unix)]
 mod submit;
 mod terminal;
