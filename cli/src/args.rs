@@ -21,6 +21,7 @@ use crate::commands::explain::ExplainArgs;
 use crate::commands::grade::GradeArgs;
 use crate::commands::hunt::HuntArgs;
 use crate::commands::maelstrom::args::MaelstromCommand;
+use crate::commands::nearby::NearbyArgs;
 use crate::commands::new::NewArgs;
 use crate::commands::pack::PackArgs;
 use crate::commands::real::calibrate::CalibrateArgs;
@@ -219,6 +220,8 @@ pub(crate) struct ReplayArgs {
     /// If a replay diverges, replace it with a nearby run that has the same finding; the old file stays as FILE.old
     #[arg(long, conflicts_with_all = ["expect", "against"])]
     pub(crate) refresh: bool,
+    #[command(flatten)]
+    pub(crate) nearby: NearbyArgs,
     /// Stop at this simulated time, and compare nothing; use with a single replay
     #[arg(long, value_name = "TIME", value_parser = duration, conflicts_with_all = ["expect", "against", "refresh", "json"])]
     pub(crate) until: Option<Duration>,
@@ -274,7 +277,7 @@ pub(crate) struct PlayArgs {
 pub(crate) enum ExpectedResult {
     /// The same verdict and the same digest
     Same,
-    /// No violation; the digest may differ
+    /// No violation; the digest may differ, and commands must also pass nearby runs
     Pass,
 }
 
@@ -514,6 +517,9 @@ pub(crate) struct ShrinkArgs {
     pub(crate) jobs: Option<u16>,
     #[command(flatten)]
     pub(crate) commands: CommandPermission,
+    /// Stop after about this many runs, and save the smallest failure so far
+    #[arg(long, value_name = "N", default_value_t = testbed::shrink::Effort::default().runs)]
+    pub(crate) max_runs: u64,
     /// Where to save the shrunk replay; by default beside the original, or in runs/ for a scenario
     #[arg(long, short, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) out: Option<PathBuf>,

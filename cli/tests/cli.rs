@@ -42,6 +42,8 @@ mod races;
 #[cfg(target_os = "linux")]
 mod real;
 mod refresh;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod regressions;
 #[cfg(unix)]
 mod shards;
 #[cfg(feature = "sql")]

@@ -50,3 +50,23 @@ fn refresh_leaves_the_file_alone_if_no_run_has_its_verdict() {
     assert_eq!(dir.read("r.json"), replay.to_string());
     assert!(!dir.0.join("r.json.old").exists());
 }
+
+#[test]
+fn refresh_knows_an_assertion_by_its_words_or_by_its_place() {
+    let dir = TestDir::new("refresh-reworded");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../replays/state-transfer-truncates.json");
+    let text = std::fs::read_to_string(path).expect("the replay should be readable");
+    dir.write("r.json", &text);
+    let mut replay: Value = serde_json::from_str(&text).expect("a replay is JSON");
+    // The assertion's line may have moved since the file was saved.
+    replay["verdict"] =
+        dir.line("replay r.json --json").exits(1).json()["replays"][0]["report"]["verdict"].clone();
+    replay["digest"] = json!("0".repeat(32));
+    let reworded = |text: String| text.replace("the range is reversed", "other words");
+    let moved = |text: String| text.replace("vr/log.rs", "vr/old.rs");
+    let text = replay.to_string();
+    for (text, code) in [(reworded(text.clone()), 1), (moved(text.clone()), 1), (moved(reworded(text)), 4)] {
+        dir.write("r.json", text);
+        dir.line("replay r.json --refresh --nearby 0").exits(code);
+    }
+}

@@ -13,6 +13,7 @@ pub(crate) mod hunt;
 pub(crate) mod list;
 pub(crate) mod maelstrom;
 pub(crate) mod man;
+pub(crate) mod nearby;
 pub(crate) mod new;
 pub(crate) mod pack;
 pub(crate) mod play;

@@ -10,12 +10,15 @@ use testbed::refresh::refresh;
 use testbed::replay::SavedRun;
 use testbed::shrink::Effort;
 
+use super::nearby::{NearbyArgs, describe, effort_of};
 use super::record;
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::term::Terminal;
 use crate::text::counted;
-use crate::thread_pool::ThreadPool;
+
+/// The most nearby runs of commands. The usual effort would take hours.
+const COMMAND_RUNS: u64 = 1_000;
 
 /// What became of a replay that had diverged.
 pub(super) struct RefreshOutcome {
@@ -26,12 +29,19 @@ pub(super) struct RefreshOutcome {
 }
 
 /// Refreshes a file. Returns `None` if it still reproduces. The file changes only if a run is found.
-pub(super) fn run(file: &Path, saved: &SavedRun, term: &Terminal) -> Result<Option<RefreshOutcome>, Problem> {
+pub(super) fn run(
+    args: &NearbyArgs,
+    file: &Path,
+    saved: &SavedRun,
+    term: &Terminal,
+) -> Result<Option<RefreshOutcome>, Problem> {
     if saved.is_reproduced_by(&testbed::run_spec(&saved.spec, RunContext::default()).report) {
         return Ok(None);
     }
+    let usual =
+        if saved.spec.system.commands.is_some() { effort_of(COMMAND_RUNS) } else { Effort::default() };
     let mut progress = ProgressLine::new(term);
-    let result = refresh(saved, Effort::default(), &ThreadPool::of(None), &mut |runs| {
+    let result = refresh(saved, args.effort().unwrap_or(usual), &args.workers(), &mut |runs| {
         progress.show(format!("{}: {}", file.display(), counted(runs, "run")));
         true
     });
@@ -39,11 +49,12 @@ pub(super) fn run(file: &Path, saved: &SavedRun, term: &Terminal) -> Result<Opti
     let runs = counted(result.runs, "run");
     let Some((spec, distance)) = result.found else {
         let text = format!(
-            "refresh     no run had this verdict in {runs}, so the file is unchanged\n{:12}\
+            "refresh     no run had this verdict in {runs}, so the file is unchanged\n{}{:12}\
              if the bug is fixed, use --expect pass\n",
+            describe(&result.misses),
             ""
         );
-        let json = json!({ "replaced": false, "runs": result.runs });
+        let json = json!({ "replaced": false, "runs": result.runs, "misses": result.misses });
         return Ok(Some(RefreshOutcome { replay: None, text, json }));
     };
     let replay = record(saved.scenario.clone(), spec);

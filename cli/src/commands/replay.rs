@@ -2,7 +2,7 @@
 //!
 //! A replay that reproduces counts by its verdict, so a reproduced violation is a violation. A replay that diverges is
 //! rerun, to distinguish nondeterminism from a change in Seedbed or in the code under test. With `--expect pass`, only
-//! the new verdict counts.
+//! the new verdict counts, and that of [nearby runs](super::nearby).
 
 use std::fs;
 use std::path::Path;
@@ -16,6 +16,7 @@ use testbed::view::page::Chapter;
 use testbed::view::wording::{headline, plain};
 use testbed::{Digest, Report, RunContext, RunResult};
 
+use super::nearby::NearbyCheck;
 use super::{refresh, replay_line, reproduce, retrace, stop_early};
 use crate::args::{ExpectedResult, ReplayArgs, ScenarioChanges};
 use crate::exit::Exit;
@@ -31,6 +32,12 @@ use crate::wrap::LineFolder;
 
 /// Runs all replays, even if one diverges.
 pub(crate) fn run(args: &ReplayArgs, term: &Terminal) -> Result<Exit, Problem> {
+    if args.nearby.effort().is_some() && !args.refresh && args.expect != ExpectedResult::Pass {
+        return Err(Problem::refused(
+            "a plain replay tries no nearby runs",
+            "add --expect pass or --refresh",
+        ));
+    }
     if args.trace.is_some() && args.files.len() > 1 {
         term.write(OutputStream::Stderr, "note        --trace keeps only the last replay's events\n");
     }
@@ -78,7 +85,7 @@ fn replay_run(
     out: OutputStream,
     term: &Terminal,
 ) -> Result<(Exit, Value), Problem> {
-    let refreshed = if args.refresh { refresh::run(file, replay, term)? } else { None };
+    let refreshed = if args.refresh { refresh::run(&args.nearby, file, replay, term)? } else { None };
     let replay = refreshed.as_ref().and_then(|outcome| outcome.replay.as_ref()).unwrap_or(replay);
     let (run, timeline) = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let context = RunContext::tracing(trace);
@@ -91,11 +98,14 @@ fn replay_run(
     text += &notes(replay, term.folder(out));
     let differences = guests::fingerprint_notes(replay, run.guests.as_ref(), !same);
     text.extend(differences.iter().map(|difference| format!("differs     {difference}\n")));
+    let mut nearby = None;
     let exit = if args.expect == ExpectedResult::Pass {
         text += &format!("now         {}\n", show::verdict(&report.verdict, out, term));
         text += &show::evidence(&report.verdict);
         text += &format!("when saved  {}\n", show::verdict(&replay.verdict, out, term));
-        Exit::of(&report.verdict)
+        nearby = NearbyCheck::run(&args.nearby, (file, replay), &run, term);
+        text.extend(nearby.as_ref().map(|nearby| nearby.text(out, term)));
+        nearby.as_ref().map_or(Exit::of(&report.verdict), NearbyCheck::exit)
     } else if same {
         text += &format!("reproduced  {}\n", show::verdict(&report.verdict, out, term));
         text += &show::evidence(&report.verdict);
@@ -132,6 +142,9 @@ fn replay_run(
     let mut document = json!({ "file": file, "reproduced": same, "report": report, "saved": saved });
     if replay.fingerprints.is_some() {
         document["differences"] = differences.into();
+    }
+    if let Some(nearby) = nearby {
+        document["nearby"] = nearby.json();
     }
     if let Some(outcome) = refreshed {
         document["refresh"] = outcome.json;

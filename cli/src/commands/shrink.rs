@@ -50,7 +50,8 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
     // This version may be unable to parse the scenario of an old replay.
     let scenario = source.parse().ok();
     let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
-    let shrunk = shrink_spec_apart(&spec, known, Effort::default(), &ThreadPool::of(args.jobs), proceed);
+    let effort = Effort { runs: args.max_runs, ..Effort::default() };
+    let shrunk = shrink_spec_apart(&spec, known, effort, &ThreadPool::of(args.jobs), proceed);
     drop(line);
     guests::warn_of_misses(&spec);
     let out = Terminal::people(args.json);

@@ -12,7 +12,7 @@ use crate::command::TestDir;
 const TWIN_SEEDS: u32 = 8;
 
 /// A folder with one of this module's programs, and with `scenario.toml` for it.
-fn build(test: &str, program: &str) -> Option<TestDir> {
+pub(crate) fn build(test: &str, program: &str) -> Option<TestDir> {
     let dir = dir(&format!("race-{test}-{program}"), &["g++"])?;
     let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/races/build.sh");
     let status = Command::new("bash").arg(script).arg(program).current_dir(&dir.0).status();

@@ -1,0 +1,117 @@
+//! Compares a run with the saved one, and counts the runs that lack its finding.
+
+use std::collections::BTreeMap;
+
+use contract::Bugs;
+use run::{RunResult, RunSpec, panics};
+use serde::Serialize;
+
+use super::run;
+use crate::replay::SavedRun;
+use crate::report::{Finding, FindingKind, Fired, Report, Verdict};
+use crate::scenario::KnownFinding;
+
+/// What a nearby run says about the saved finding.
+pub(super) enum Outcome {
+    Found(Box<Report>),
+    Missed(Miss),
+}
+
+/// One of [`Misses`].
+pub(super) enum Miss {
+    Passed,
+    Idle,
+    Inconclusive,
+    Known,
+    Other { signature: String },
+}
+
+/// The numbers of runs without the saved finding. Only those that `passed` speak for a fix.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Misses {
+    /// All checks held.
+    pub passed: u64,
+    /// All checks held, but no fault had an effect, unlike in the saved run.
+    pub idle: u64,
+    /// They reached no verdict.
+    pub inconclusive: u64,
+    /// They ended with a known finding.
+    pub known: u64,
+    /// They ended with another finding, by its signature.
+    pub other: BTreeMap<String, u64>,
+}
+
+impl Misses {
+    pub(super) fn add(&mut self, miss: Miss) {
+        match miss {
+            Miss::Passed => self.passed += 1,
+            Miss::Idle => self.idle += 1,
+            Miss::Inconclusive => self.inconclusive += 1,
+            Miss::Known => self.known += 1,
+            Miss::Other { signature } => *self.other.entry(signature).or_default() += 1,
+        }
+    }
+}
+
+impl Outcome {
+    pub(super) fn of(saved: &SavedRun, known: &[KnownFinding], spec: &RunSpec, result: RunResult) -> Self {
+        if has_saved_verdict(saved, known, spec, &result) {
+            return Self::Found(Box::new(result.report));
+        }
+        Self::Missed(match &result.report.verdict {
+            Verdict::Ok if is_idle(saved, &result) => Miss::Idle,
+            Verdict::Ok => Miss::Passed,
+            Verdict::Inconclusive { .. } => Miss::Inconclusive,
+            Verdict::Violation(_) if KnownFinding::of_run(known, &result).is_some() => Miss::Known,
+            Verdict::Violation(finding) => Miss::Other { signature: finding.signature.clone() },
+        })
+    }
+}
+
+/// The test may now end before its faults, or no thread may come to a place for stalls.
+fn is_idle(saved: &SavedRun, result: &RunResult) -> bool {
+    let has_stalled = result.guests.as_ref().is_some_and(|guests| !guests.stalls.is_empty());
+    let has_effect =
+        |fired: &Fired| fired.action.as_ref().is_some_and(|it| has_stalled || !it.kind.stalls_threads());
+    saved.fired.iter().any(|fired| fired.action.is_some()) && !result.report.fired.iter().any(has_effect)
+}
+
+/// Whether a run has the saved verdict for the saved reason. With a planted bug, it must pass without that bug.
+pub(super) fn has_saved_verdict(
+    saved: &SavedRun,
+    known: &[KnownFinding],
+    spec: &RunSpec,
+    result: &RunResult,
+) -> bool {
+    // A known finding may have the signature of another one.
+    if KnownFinding::of_run(known, result) != known.iter().find(|finding| saved.shows(finding)) {
+        return false;
+    }
+    let report = &result.report;
+    let needs_its_bug = || {
+        let mut healthy = spec.clone();
+        healthy.bugs = Bugs::NONE;
+        !matches!(run(&healthy).report.verdict, Verdict::Violation(_))
+    };
+    let is_alike = saved.fails_alike(report) || is_same_assertion(&saved.verdict, &report.verdict);
+    is_alike && (spec.bugs == Bugs::NONE || needs_its_bug())
+}
+
+/// An assertion that has moved keeps its words, and one that was reworded keeps its place.
+fn is_same_assertion(saved: &Verdict, now: &Verdict) -> bool {
+    let (Verdict::Violation(saved), Verdict::Violation(now)) = (saved, now) else { return false };
+    let agree_on = |part: fn(&Finding) -> Option<&str>| part(saved).is_some() && part(saved) == part(now);
+    let are_assertions = saved.kind() == FindingKind::Assertion && now.kind() == FindingKind::Assertion;
+    are_assertions && (agree_on(words) || agree_on(place))
+}
+
+fn words(assertion: &Finding) -> Option<&str> {
+    panics::message_of(&assertion.signature)
+}
+
+/// The file and the line. Released replays have the line only in their message.
+fn place(assertion: &Finding) -> Option<&str> {
+    let (_, rest) = assertion.message.split_once(" failed at ")?;
+    Some(rest.split_once(": ")?.0)
+}
