@@ -104,12 +104,12 @@ fn deep_message_is_shown_as_bounded_text() {
 }
 
 #[test]
-#[expect(clippy::disallowed_types, reason = "the clock only ends a long run, and decides no result")]
 fn parsers_survive_mutated_conversations() {
-    let seconds = std::env::var("SEEDBED_FUZZ_SECONDS").map_or(Ok(0), |seconds| seconds.parse());
+    /// This crate has no clock, so a count stands for the time.
+    const SEEDS_PER_SECOND: u64 = 20_000;
+    let seconds = std::env::var("SEEDBED_FUZZ_SECONDS").map_or(Ok(1), |seconds| seconds.parse::<u64>());
     let seconds = seconds.expect("SEEDBED_FUZZ_SECONDS should be a whole number");
-    let start = std::time::Instant::now();
-    for seed in (0..).take_while(|seed| *seed < 20_000 || start.elapsed().as_secs() < seconds) {
+    for seed in 0..SEEDS_PER_SECOND * seconds.max(1) {
         let mut state = seed;
         let mut below = |end: usize| {
             state = mix_bytes(state, b"next");
