@@ -81,6 +81,7 @@ fn retry_shows_both_requests_with_the_write_and_the_line_of_their_value() {
             "prints `no answer for order-1",
         ],
     );
+    assert_eq!(story.matches("`GET /order-1`").count(), 1, "a poll is no retry: {story}");
     assert!(!story.contains("POST /charges order-10"), "{story}");
 
     let Some(mut browser) = page(&dir) else { return };

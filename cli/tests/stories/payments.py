@@ -42,6 +42,8 @@ if sys.argv[1] == "bank":
 for number in range(110):
     call(f"order-{number}")
     print("paid")
+for _ in range(4):
+    urlopen("http://bank:80/order-1").read()
 charged = call().split()
 twice = [order for order in charged if charged.count(order) > 1]
 assert not twice, f"charged twice: {twice[0]}"

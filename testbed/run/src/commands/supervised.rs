@@ -131,7 +131,7 @@ fn supervise(
     };
     let mut result = programs::run_on(harness, &setup, FailureModel::MINORITY, exceeded)?;
     if let Some(traffic) = traffic {
-        traffic.decode(names_messages.get());
+        traffic.decode(&world, names_messages.get());
     }
 
     let mut guests = GuestReport { output: deployment.output.take_kept(), ..deployment.report.take() };

@@ -62,8 +62,11 @@ impl Traffic {
         });
     }
 
-    /// Rewrites the timeline. If the run [names its messages](crate::programs::Testbed::name_messages), they stay.
-    pub(crate) fn decode(&self, has_names: bool) {
+    /// Ends the recording, and rewrites the timeline.
+    /// If the run [names its messages](crate::programs::Testbed::name_messages), they stay.
+    pub(crate) fn decode(&self, world: &World<Packet>, has_names: bool) {
+        // Open sockets send segments when the world is dropped. Those are no part of the run.
+        world.set_tap(Box::new(|_, _| ()));
         self.recorder.with(|timeline| rewrite(timeline, self.packets.take(), has_names));
     }
 }

@@ -15,6 +15,8 @@ use crate::words::seconds;
 const NEIGHBOURS: usize = 2;
 /// How many of the latest faults get the requests around them.
 const FAULTS_MAX: usize = 2;
+/// A request that gets the same reply this often is a poll, and no retry.
+const POLLS_MIN: usize = 3;
 
 struct Exchange<'a> {
     connection: StreamId,
@@ -27,7 +29,10 @@ struct Exchange<'a> {
 }
 
 pub(super) fn offers(timeline: &Timeline, subject: &Subject, transfers: &[Transfer<'_>]) -> Vec<Offer> {
-    let all = exchanges(transfers);
+    let mut all = exchanges(transfers);
+    if !subject.is_doubled {
+        drop_polls(&mut all, subject);
+    }
     let chosen = choose(timeline, subject, &all);
     let mut offers = Vec::new();
     let mut attempts: Vec<&Exchange<'_>> = Vec::new();
@@ -87,6 +92,19 @@ fn exchanges<'a>(transfers: &'a [Transfer<'a>]) -> Vec<Exchange<'a>> {
         exchange.is_unanswered = answering.contains(&(exchange.first.from, exchange.first.to));
     }
     all
+}
+
+/// Keeps only the last of the requests with which a program waits for the value.
+fn drop_polls(all: &mut Vec<Exchange<'_>>, subject: &Subject) {
+    let mut alike: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for Exchange { first, reply, close, .. } in all.iter().filter(|it| subject.has_value(&it.first.words)) {
+        if let Some(reply) = reply.filter(|reply| close.is_none() && reply.arrived().is_some()) {
+            alike.entry((first.from, &first.words, &reply.words)).or_default().push(first.event);
+        }
+    }
+    let polls = alike.into_values().filter(|events| events.len() >= POLLS_MIN);
+    let earlier = BTreeSet::from_iter(polls.flat_map(|events| events.into_iter().rev().skip(1)));
+    all.retain(|exchange| !earlier.contains(&exchange.first.event));
 }
 
 /// The indices of the exchanges to offer.
