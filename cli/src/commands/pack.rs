@@ -60,7 +60,7 @@ pub(crate) fn run(args: &PackArgs, term: &Terminal) -> Result<Exit, Problem> {
     pack(&replay, &args.with, &path, OutputStream::Stdout, term)
 }
 
-/// Writes a bundle and describes it, unless the replay has diverged.
+/// Writes a bundle and describes it, unless the replay has lost its verdict.
 pub(super) fn pack(
     replay: &SavedRun,
     tools: &[String],
@@ -75,14 +75,18 @@ pub(super) fn pack(
         ));
     }
     let mut bundle = replay.packed();
-    if bundle.digest != replay.digest || !bundle.verdict.agrees(&replay.verdict) {
+    if !bundle.verdict.agrees(&replay.verdict) {
         let text = format!(
-            "diverged    the replay does not repeat here, so {} was not written\n\
+            "diverged    the replay has another verdict here, so {} was not written\n\
              help        `seedbed replay` says why, and its --refresh finds the failure again\n",
             path.display()
         );
         term.write_summary(out, &text);
         return Ok(Exit::Diverged);
+    }
+    // Even a new name in a folder that a program lists can alter a run. The failure is still worth keeping.
+    if bundle.digest != replay.digest {
+        term.write_summary(out, "note        this run has the replay's verdict, but another digest\n");
     }
     for command in tools {
         let tool = Tool { command: command.clone(), term: *term };

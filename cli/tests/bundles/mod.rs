@@ -15,6 +15,7 @@ const PROGRAM: &str = r#"
 #include <unistd.h>
 int main(int, char **words) {
     if (chdir(words[1]) || !fopen("secret", "r") || fopen("optional", "r")) pause();
+    getc(fopen("secret", "r"));
     FILE *maps = fopen("/proc/self/maps", "r");
     for (int byte; (byte = getc(maps)) != EOF;) putchar(byte);
     sleep(1);
@@ -69,7 +70,7 @@ fn each_command_takes_a_bundle_and_reads_no_file_of_the_host() {
 }
 
 #[test]
-fn bundle_needs_permission_and_a_replay_that_repeats() {
+fn bundle_needs_permission_and_a_replay_that_still_fails() {
     let Some(dir) = with_failure("bundle-refusals") else { return };
     has(&dir.line("pack failure.json").exits(2).err, &["--allow-commands"]);
     has(&dir.line("pack @replays/read-without-quorum.json").exits(2).err, &["no commands"]);
@@ -85,6 +86,9 @@ fn bundle_needs_permission_and_a_replay_that_repeats() {
     dir.write("cut.bundle", &whole[..whole.len() / 2]);
     has(&trusting(&dir, "replay cut.bundle").exits(2).err, &["cut.bundle: the bundle is damaged"]);
 
+    dir.write("project/secret", "a longer password");
+    has(&trusting(&dir, "pack failure.json").exits(0).out, &["another digest"]);
+    trusting(&dir, "replay failure.bundle").exits(1);
     dir.write("project/optional", "");
     has(&trusting(&dir, "pack failure.json --out new.bundle").exits(4).out, &["--refresh"]);
     assert!(!dir.0.join("new.bundle").exists());
