@@ -1,0 +1,1 @@
+//! Reads Compose files for Seedbed, with the place of each value.
