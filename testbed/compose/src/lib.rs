@@ -1,1 +1,46 @@
 //! Reads Compose files for Seedbed, with the place of each value.
+//!
+//! The format is that of the Compose Specification. Where it is silent, this crate follows Docker Compose 5.5.
+//! Each key is taken, or ignored with a warning, or refused at its place.
+//!
+//! ```
+//! let text = "services: { store: { image: 'redis:${TAG:-7}' } }";
+//! let project = seedbed_compose::read(text, "/shop".as_ref(), &|_| None).expect("the file should be valid");
+//! assert_eq!(project.services[0].image.value, "redis:7");
+//! ```
+//!
+//! Reading order: `model.rs`, `project.rs`, `service.rs`, then `keys.rs` and `limits.rs`.
+//!
+//! Deviations from Docker Compose:
+//!
+//! - Only one file is read: no override file, `include` or `extends`.
+//! - A number or a boolean may stand for a string, and a key without a value counts as absent.
+//! - An unquoted date stays as it is written.
+//! - The values of ignored keys, and services outside the active profiles, are not checked.
+
+mod context;
+mod dependencies;
+mod duration;
+mod env_file;
+mod environment;
+mod health;
+mod keys;
+mod limits;
+mod model;
+mod mounts;
+mod networks;
+mod node;
+mod project;
+mod report;
+mod scalar;
+mod service;
+mod source;
+mod variables;
+mod words;
+mod yaml;
+
+pub use model::{
+    Condition, Dependency, HealthCheck, Hook, Located, Mount, MountSource, Project, Restart, Service, Span,
+};
+pub use project::read;
+pub use report::{Problem, Warning};

@@ -1,0 +1,62 @@
+//! The top-level declarations that services refer to.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::keys::{Fields, Keys};
+use crate::node::Node;
+use crate::report::Report;
+use crate::variables::Variables;
+use crate::{Located, Problem, Span};
+
+/// The parts of a project that its services refer to.
+pub(crate) struct Context<'a> {
+    pub(crate) name: &'a str,
+    pub(crate) folder: &'a Path,
+    pub(crate) variables: Variables<'a>,
+    pub(crate) volumes: Section<'a>,
+    pub(crate) networks: Section<'a>,
+    pub(crate) configs: Section<'a>,
+    pub(crate) secrets: Section<'a>,
+    pub(crate) report: &'a Report,
+}
+
+/// The declarations under a top-level key, such as `volumes`.
+pub(crate) struct Section<'a> {
+    key: &'static str,
+    declarations: BTreeMap<&'a str, &'a Node>,
+    report: &'a Report,
+}
+
+impl<'a> Section<'a> {
+    pub(crate) fn read(project: Fields<'a>, key: &'static str, keys: &Keys, report: &'a Report) -> Self {
+        let mut declarations = BTreeMap::new();
+        for (name, node) in project.read(key, Node::entries).unwrap_or_default() {
+            report.check(check_name(name));
+            report.check(keys.open(node, report));
+            declarations.insert(name.value.as_str(), node);
+        }
+        Self { key, declarations, report }
+    }
+
+    pub(crate) fn find(&self, name: &str, span: &Span) -> Result<&'a Node, Problem> {
+        self.declarations.get(name).copied().ok_or_else(|| {
+            let suggestion = self.report.suggest(name, self.declarations.keys().copied());
+            let help = suggestion.unwrap_or_else(|| format!("add `{name}:` there"));
+            Problem::new(span, format!("`{name}` is not declared in the top-level `{}`", self.key), help)
+        })
+    }
+}
+
+/// The characters are those of the Compose Specification's schema. Dots alone would be unsafe in a path.
+pub(crate) fn check_name(name: &Located<String>) -> Result<(), Problem> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
+    if name.value.trim_matches('.').is_empty() || !name.value.bytes().all(is_allowed) {
+        return Err(Problem::new(
+            &name.span,
+            format!("invalid name `{}`", name.value),
+            "use letters and digits, with `.`, `_` or `-`",
+        ));
+    }
+    Ok(())
+}

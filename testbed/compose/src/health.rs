@@ -1,0 +1,53 @@
+//! Reads `healthcheck`.
+
+use std::time::Duration;
+
+use crate::node::{Node, Value};
+use crate::report::Report;
+use crate::{HealthCheck, Located, Problem, duration, keys};
+
+/// The defaults of `HEALTHCHECK` in the Dockerfile reference. Zero also selects them.
+const INTERVAL: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
+const RETRIES: u32 = 3;
+
+pub(crate) fn read(node: &Node, report: &Report) -> Result<Located<HealthCheck>, Problem> {
+    let fields = keys::HEALTH_CHECK.open(node, report)?;
+    let time = |key| fields.read(key, duration::read).filter(|time| !time.is_zero());
+    let retries = fields.read("retries", |node| node.parse("a count", "write a whole number, such as 3"));
+    let retries = retries.filter(|count| *count != 0).unwrap_or(RETRIES);
+    let attempt = time("interval").unwrap_or(INTERVAL).saturating_add(time("timeout").unwrap_or(TIMEOUT));
+    let mut check = HealthCheck {
+        command: None,
+        is_disabled: fields.read("disable", Node::boolean).unwrap_or(false),
+        patience: attempt.saturating_mul(retries).saturating_add(time("start_period").unwrap_or_default()),
+    };
+    if let Some(test) = fields.get("test") {
+        read_test(test, &mut check)?;
+    }
+    Ok(node.locate(check))
+}
+
+fn read_test(node: &Node, check: &mut HealthCheck) -> Result<(), Problem> {
+    let words = match &node.value {
+        Value::Text(script) => vec!["CMD-SHELL".to_owned(), script.clone()],
+        _ => node.strings()?,
+    };
+    let Some((form, arguments)) = words.split_first() else {
+        return Ok(());
+    };
+    match (form.as_str(), arguments) {
+        ("NONE", _) => check.is_disabled = true,
+        ("CMD", [_, ..]) => check.command = Some(arguments.to_vec()),
+        ("CMD-SHELL", [_, ..]) => {
+            check.command = Some([&["/bin/sh".into(), "-c".into()], arguments].concat())
+        }
+        _ => {
+            return Err(node.problem(
+                "invalid health test",
+                "write `[CMD, PROGRAM, …]`, `[CMD-SHELL, SCRIPT]` or `[NONE]`",
+            ));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,27 @@
+//! Bounds on the memory, time and stack that a file can demand.
+
+pub(crate) const MIB: usize = 1 << 20;
+
+/// The size of a Compose file, and of each env file.
+pub(crate) const FILE_BYTES: usize = MIB;
+
+/// The nesting of lists and mappings, also through aliases, and that of `${…}`.
+pub(crate) const DEPTH: usize = 64;
+
+/// The total size of the copies that anchors and aliases make.
+pub(crate) const ALIAS_BYTES: usize = 16 * MIB;
+
+/// Each copied value counts for this much beside its text.
+pub(crate) const NODE_BYTES: usize = 64;
+
+/// The total size of the variables' values and the env files. Each use counts.
+pub(crate) const VARIABLE_BYTES: usize = 16 * MIB;
+
+/// The characters that may be parsed again to accept loose indentation.
+pub(crate) const REPARSED_CHARACTERS: usize = 4 * MIB;
+
+/// The problems that one pass reports. The same bound holds for warnings about single values.
+pub(crate) const PROBLEMS: usize = 50;
+
+/// The project's name. Each service with only `build` copies it.
+pub(crate) const NAME_BYTES: usize = 255;

@@ -1,0 +1,163 @@
+//! The typed content of a Compose file.
+
+use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
+use std::ops::Range;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use crate::Warning;
+
+/// Bytes of the Compose file's text. Both ends lie between characters.
+pub type Span = Range<usize>;
+
+/// A value and its place.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Located<T> {
+    /// The value, with variables expanded.
+    pub value: T,
+    /// For a value from an alias or a merge, this lies at the anchor.
+    pub span: Span,
+}
+
+/// A whole Compose file.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Project {
+    /// `COMPOSE_PROJECT_NAME`, or else `name`, or else the folder's name. It has only `a-z`, `0-9`, `-` and `_`.
+    pub name: String,
+    /// The enabled services, in the file's order. There is at least one.
+    pub services: Vec<Service>,
+    /// Parts of the file that may not work as its author expects.
+    pub warnings: Vec<Warning>,
+}
+
+/// An entry of `services`. `None` keeps the setting of the image, or the default.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Service {
+    /// Its key.
+    pub name: Located<String>,
+    /// `image`. With only `build`, it is `PROJECT-SERVICE`.
+    pub image: Located<String>,
+    /// `entrypoint`, as arguments. An empty list clears the image's.
+    pub entrypoint: Option<Located<Vec<String>>>,
+    /// `command`, as arguments.
+    pub command: Option<Located<Vec<String>>>,
+    /// `environment`, on top of `env_file`.
+    pub environment: BTreeMap<String, String>,
+    /// `hostname`.
+    pub hostname: Option<Located<String>>,
+    /// Its other names, each once: `container_name`, its networks' `aliases`, and those in `links` to it.
+    pub aliases: Vec<Located<String>>,
+    /// `ipv4_address`. No other service has the same.
+    pub address: Option<Located<Ipv4Addr>>,
+    /// `user`: `USER` or `USER:GROUP`, as names or numbers.
+    pub user: Option<Located<String>>,
+    /// `group_add`, as names or numbers.
+    pub groups: Vec<Located<String>>,
+    /// `working_dir`.
+    pub working_folder: Option<Located<String>>,
+    /// `scale` or `deploy.replicas`. A service with 0 is left out of the project.
+    pub replicas: Option<Located<u16>>,
+    /// `volumes`, `tmpfs`, `configs` and `secrets`. Their targets differ.
+    pub mounts: Vec<Located<Mount>>,
+    /// `depends_on` and `links`. They name services of the project, and form no cycle.
+    pub dependencies: Vec<Dependency>,
+    /// `healthcheck`.
+    pub health_check: Option<Located<HealthCheck>>,
+    /// `post_start`.
+    pub post_start: Vec<Located<Hook>>,
+    /// `deploy.restart_policy`, or else `restart`.
+    pub restart: Restart,
+    /// `stop_signal`, as written.
+    pub stop_signal: Option<Located<String>>,
+    /// `stop_grace_period`.
+    pub stop_timeout: Option<Duration>,
+    /// `annotations`, on top of `labels`.
+    pub labels: BTreeMap<String, Located<String>>,
+}
+
+/// A file or folder that covers a part of the image.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Mount {
+    /// The origin of its content.
+    pub source: MountSource,
+    /// An absolute path below the container's root, without `.`, `..` or a final slash.
+    pub target: String,
+    /// Whether writes fail.
+    pub is_read_only: bool,
+}
+
+/// The origin of a mount's content.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum MountSource {
+    /// A key of the top-level `volumes`. Services can share it.
+    Volume(String),
+    /// A volume of one container.
+    Anonymous,
+    /// A path that is absolute, or relative to the Compose file's folder. `~` is expanded. It need not exist.
+    Host(PathBuf),
+    /// A tmpfs.
+    Memory,
+}
+
+/// A service that must be ready before another starts.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Dependency {
+    /// The name of the awaited service.
+    pub service: Located<String>,
+    /// The state to wait for.
+    pub condition: Condition,
+}
+
+/// The state in which a dependency is ready.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Condition {
+    /// Its program has started.
+    Started,
+    /// Its health check has passed.
+    Healthy,
+    /// Its program has exited with 0.
+    Completed,
+}
+
+/// A command that tells whether a service is ready.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct HealthCheck {
+    /// The arguments. Shell forms start with `/bin/sh -c`. `None` keeps the image's command.
+    pub command: Option<Vec<String>>,
+    /// Whether no check runs, not even the image's.
+    pub is_disabled: bool,
+    /// The longest time until the service is unhealthy: `start_period + retries × (interval + timeout)`, saturating.
+    pub patience: Duration,
+}
+
+/// A command that runs in a container after its start.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Hook {
+    /// The arguments. There is at least one.
+    pub command: Vec<String>,
+    /// `None` means the service's user.
+    pub user: Option<String>,
+}
+
+/// When a program that has exited starts again.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Restart {
+    /// Never.
+    #[default]
+    No,
+    /// After a status other than 0.
+    OnFailure,
+    /// After any status. This includes `unless-stopped`.
+    Always,
+}

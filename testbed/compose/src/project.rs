@@ -1,0 +1,160 @@
+//! Reads a whole file: YAML, `.env`, the name, variables, declarations, and then the services.
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use crate::context::{Context, Section, check_name};
+use crate::dependencies::{self, Presence, Roster};
+use crate::env_file::EnvFile;
+use crate::node::Node;
+use crate::report::Report;
+use crate::variables::{Lookup, Variables};
+use crate::{Problem, Project, Service, keys, limits, networks, service, yaml};
+
+const NAME_VARIABLE: &str = "COMPOSE_PROJECT_NAME";
+
+/// Compose merges these into the main file unasked.
+const OVERRIDE_FILES: [&str; 4] = [
+    "compose.override.yaml",
+    "compose.override.yml",
+    "docker-compose.override.yaml",
+    "docker-compose.override.yml",
+];
+
+/// Reads the text of a Compose file, and the env files that belong to it.
+///
+/// `folder` is the absolute path of the file's folder. `variable` looks a name up in the process's environment, which
+/// wins over `.env`.
+///
+/// # Errors
+///
+/// Returns up to 50 problems, in the file's order. Invalid YAML ends the pass. These limits hold:
+///
+/// - The file, and each env file, has at most 1 MiB.
+/// - Values, and variables, nest at most 64 levels deep.
+/// - Aliases expand to at most 16 MiB in total. So do variables and env files.
+pub fn read(
+    text: &str,
+    folder: &Path,
+    variable: &dyn Fn(&str) -> Option<String>,
+) -> Result<Project, Vec<Problem>> {
+    let report = Report::default();
+    for name in OVERRIDE_FILES {
+        if folder.join(name).is_file() {
+            report
+                .warn(format!("`{name}` lies beside the Compose file, but is not read"), keys::FLATTEN_HELP);
+        }
+    }
+    match report.check(project(text, folder, variable, &report)) {
+        Some(project) if !report.has_problems() => {
+            Ok(Project { warnings: report.into_warnings(), ..project })
+        }
+        _ => Err(report.into_problems()),
+    }
+}
+
+fn project(text: &str, folder: &Path, process: Lookup<'_>, report: &Report) -> Result<Project, Problem> {
+    let mut root = yaml::parse(text, report)?;
+    let variables = Variables { lookup: process, used_bytes: &Cell::new(0), report };
+    let defaults = dot_env(folder, variables)?;
+    let with_defaults = |key: &str| process(key).or_else(|| defaults.get(key).cloned());
+    let name = report
+        .check(name(&root, folder, Variables { lookup: &with_defaults, ..variables }))
+        .unwrap_or_default();
+    let with_name = |key: &str| if key == NAME_VARIABLE { Some(name.clone()) } else { with_defaults(key) };
+    let variables = Variables { lookup: &with_name, ..variables };
+    variables.expand_tree(&mut root);
+
+    let fields = keys::PROJECT.open(&root, report)?;
+    let context = Context {
+        name: &name,
+        folder,
+        variables,
+        volumes: Section::read(fields, "volumes", &keys::VOLUME, report),
+        networks: Section::read(fields, "networks", &keys::NETWORK, report),
+        configs: Section::read(fields, "configs", &keys::FILE, report),
+        secrets: Section::read(fields, "secrets", &keys::FILE, report),
+        report,
+    };
+    let Some(node) = fields.get("services") else {
+        return Err(Problem::new(&(0..0), "the file has no services", "list them under `services:`"));
+    };
+    let services = services(node, &context)?;
+    Ok(Project { name, services, warnings: Vec::new() })
+}
+
+fn dot_env(folder: &Path, variables: Variables<'_>) -> Result<BTreeMap<String, String>, Problem> {
+    let mut values = BTreeMap::new();
+    let path = folder.join(".env");
+    // A folder of this name is often a virtual environment of Python.
+    if path.exists() && !path.is_dir() {
+        EnvFile { path: &path, span: &(0..0), is_raw: false }.read(variables, &mut values)?;
+    }
+    Ok(values)
+}
+
+fn name(root: &Node, folder: &Path, variables: Variables<'_>) -> Result<String, Problem> {
+    let chosen = (variables.lookup)(NAME_VARIABLE);
+    let written = root.get("name").map(|node| variables.expand(node.text()?, &node.span)).transpose()?;
+    let of_folder = folder.file_name().map(|name| name.to_string_lossy().into_owned());
+    for candidate in [chosen, written, of_folder].into_iter().flatten() {
+        let mut name = candidate.to_lowercase();
+        name.retain(|letter| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_'));
+        let name = name.trim_start_matches(['-', '_']);
+        if name.len() > limits::NAME_BYTES {
+            let message = format!("the project's name is longer than {} bytes", limits::NAME_BYTES);
+            return Err(Problem::new(&(0..0), message, "shorten it"));
+        }
+        if !name.is_empty() {
+            return Ok(name.to_owned());
+        }
+    }
+    Err(Problem::new(
+        &(0..0),
+        "the folder's name gives no name for the project",
+        "add `name: NAME` to the file",
+    ))
+}
+
+fn services(node: &Node, context: &Context<'_>) -> Result<Vec<Service>, Problem> {
+    let report = context.report;
+    let profiles = (context.variables.lookup)("COMPOSE_PROFILES").unwrap_or_default();
+    let profiles = profiles.split(',').map(str::trim).collect();
+    let mut roster = Roster::new();
+    let mut services = Vec::new();
+    let mut references = Vec::new();
+    let mut used_networks = BTreeSet::new();
+    for (name, node) in node.entries()? {
+        report.check(check_name(name));
+        let presence = if report.check(is_in_profiles(node, &profiles)) == Some(false) {
+            Presence::OutsideProfiles
+        } else if let Some(draft) = report.check(service::read(name, node, context)).flatten() {
+            services.push(draft.service);
+            references.push(draft.references);
+            used_networks.extend(draft.networks);
+            Presence::Enabled(services.len() - 1)
+        } else {
+            Presence::Absent
+        };
+        roster.insert(&name.value, presence);
+    }
+    if services.is_empty() && !report.has_problems() {
+        let help = "add one with at least one replica, or name its profile in `COMPOSE_PROFILES`";
+        return Err(Problem::new(&(0..0), "no service is enabled", help));
+    }
+    if used_networks.len() > 1 {
+        report.ignore("separate networks");
+    }
+    dependencies::resolve(&mut services, references, &roster, report);
+    networks::check_addresses(&services, report);
+    for service in &mut services {
+        networks::remove_repeated_aliases(service);
+    }
+    Ok(services)
+}
+
+fn is_in_profiles(service: &Node, active: &BTreeSet<&str>) -> Result<bool, Problem> {
+    let own = service.get("profiles").map(Node::strings).transpose()?.unwrap_or_default();
+    Ok(own.is_empty() || active.contains("*") || own.iter().any(|name| active.contains(name.as_str())))
+}
