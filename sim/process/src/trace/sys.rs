@@ -227,3 +227,46 @@ unsafe extern "C" {
     #[link_name = "seedbed_vdso_code"]
     pub(super) safe static VDSO_CODE: [u8; VDSO_CODE_BYTES];
 }
+
+/// The size of the code of `libvoidstar.so`. Its three routines begin at thirds of it.
+pub(super) const VOIDSTAR_CODE_BYTES: usize = 288;
+
+// Only guests run this code too. It expects the path of the records' file right after its end. It changes no register
+// that a function must preserve (System V ABI for AMD64, §3.2.1).
+std::arch::global_asm!(
+    ".pushsection .rodata.seedbed_voidstar_code, \"a\"",
+    ".globl seedbed_voidstar_code",
+    ".hidden seedbed_voidstar_code",
+    "seedbed_voidstar_code:",
+    // fuzz_json_data(record, len). The stack gets a newline, its `iovec`, and that of the record.
+    "push 10", "mov rax, rsp", "push 1", "push rax", "push rsi", "push rdi",
+    // The file is opened each time, because a program may close descriptors that it does not know.
+    "lea rdi, [rip + 3f]", "mov esi, {flags}", "mov edx, {mode}", "mov eax, {open}", "syscall",
+    "test eax, eax", "js 2f",
+    // One write keeps the lines of several threads apart.
+    "mov edi, eax", "mov rsi, rsp", "mov edx, 2", "mov eax, {writev}", "syscall",
+    "mov eax, {close}", "syscall",
+    "2: add rsp, 40", "ret",
+    // fuzz_get_random(). Signals do not interrupt so short a read (getrandom(2)).
+    ".org seedbed_voidstar_code + {third}",
+    "push 0", "mov rdi, rsp", "mov esi, 8", "xor edx, edx", "mov eax, {getrandom}", "syscall", "pop rax", "ret",
+    // All other functions.
+    ".org seedbed_voidstar_code + 2 * {third}",
+    "xor eax, eax", "ret",
+    ".org seedbed_voidstar_code + 3 * {third}",
+    "3:",
+    ".popsection",
+    flags = const libc::O_WRONLY | libc::O_APPEND | libc::O_CREAT | libc::O_CLOEXEC,
+    mode = const 0o666,
+    open = const libc::SYS_open,
+    writev = const libc::SYS_writev,
+    close = const libc::SYS_close,
+    getrandom = const libc::SYS_getrandom,
+    third = const VOIDSTAR_CODE_BYTES / 3,
+);
+
+// SAFETY: the assembly above defines this symbol in read-only memory, and its last `.org` pads it to this size.
+unsafe extern "C" {
+    #[link_name = "seedbed_voidstar_code"]
+    pub(super) safe static VOIDSTAR_CODE: [u8; VOIDSTAR_CODE_BYTES];
+}
