@@ -28,6 +28,8 @@ mod path;
 mod source;
 mod store;
 mod tarball;
+#[cfg(all(test, unix))]
+mod tests;
 mod tree;
 
 pub use archive::{Archive, Packed};
