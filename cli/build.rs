@@ -56,7 +56,8 @@ fn described(hash: &str, is_modified: bool) -> String {
 /// Whether a file of an example is no result of running or building it.
 fn is_source(path: &str) -> bool {
     let is_of_run = path.split('/').any(|part| part == "runs");
-    !is_of_run && [".toml", ".md", ".py", ".go", ".sh"].iter().any(|ending| path.ends_with(ending))
+    let endings = [".toml", ".md", ".py", ".go", ".sh", ".yaml", ".Dockerfile"];
+    !is_of_run && endings.iter().any(|ending| path.ends_with(ending))
 }
 
 /// Writes `LINK.rs`, a table with the name and the text of each file that `name` accepts by its relative path.

@@ -14,6 +14,7 @@ use testbed::compare::Axis;
 use testbed::explore::Bounds;
 use testbed::scenario::Seeds;
 
+use crate::changes::ScenarioChanges;
 use crate::commands::budget::BudgetArgs;
 use crate::commands::compare;
 use crate::commands::doctor::DoctorArgs;
@@ -30,7 +31,7 @@ use crate::commands::real::kv::KvArgs;
 use crate::commands::real::serve::ServeArgs;
 use crate::commands::real::torture::TortureArgs;
 use crate::commands::sweep::args::SweepArgs;
-use crate::guests::CommandPermission;
+use crate::guests::{CommandPermission, ReplayInputs};
 use crate::values::{
     bug_parser, duration, format_parser, initial, model_parser, promise, protocol_parser, size, table,
 };
@@ -111,6 +112,10 @@ pub(crate) enum Command {
     List(ListArgs),
     /// Write a scenario or a crate to start from
     New(NewArgs),
+    /// List, fill or clear the cache of container images
+    #[cfg(feature = "images")]
+    #[command(subcommand)]
+    Images(crate::commands::images::ImagesCommand),
     /// Check whether this machine can run unmodified programs as nodes
     Doctor(DoctorArgs),
     /// Print the JSON schema of scenario files, for editors
@@ -119,20 +124,6 @@ pub(crate) enum Command {
     Completions(CompletionsArgs),
     /// Print the manual, or write all its pages to a folder
     Man(ManArgs),
-}
-
-// Options that modify a scenario.
-#[derive(Clone, Debug, Default, ClapArgs)]
-pub(crate) struct ScenarioChanges {
-    /// Override a key: net.loss=0.1, fault.NAME.at=4s
-    #[arg(long, value_name = "KEY=VALUE")]
-    pub(crate) set: Vec<String>,
-    /// Plant a known bug; `seedbed list bugs` shows them
-    #[arg(long, value_name = "NAME", value_parser = bug_parser(), hide_possible_values = true)]
-    pub(crate) bug: Option<Bug>,
-    /// Select one row of the scenario
-    #[arg(long, value_name = "NAME")]
-    pub(crate) row: Option<String>,
 }
 
 // Resource limits for one run.
@@ -238,7 +229,7 @@ pub(crate) struct ReplayArgs {
     #[arg(long = "command", short = 'c', value_name = "COMMAND", requires = "shell")]
     pub(crate) shell_command: Option<String>,
     #[command(flatten)]
-    pub(crate) commands: CommandPermission,
+    pub(crate) commands: ReplayInputs,
     /// Print one JSON document on stdout; other output goes to stderr
     #[arg(long)]
     pub(crate) json: bool,
@@ -264,7 +255,7 @@ pub(crate) struct PlayArgs {
     #[arg(long, value_name = "FILE.svg", value_parser = crate::views::svg, value_hint = ValueHint::FilePath)]
     pub(crate) picture: Option<PathBuf>,
     #[command(flatten)]
-    pub(crate) commands: CommandPermission,
+    pub(crate) commands: ReplayInputs,
     /// Print one JSON document on stdout; other output goes to stderr
     #[arg(long)]
     pub(crate) json: bool,

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use testbed::bundle::Bundle;
 use testbed::checker::formats::text;
+use testbed::scenario::is_compose;
 
 use crate::scenarios;
 use crate::text::{myself, quoted};
@@ -35,6 +36,7 @@ impl FileKind {
     pub(crate) fn of_file(path: &Path) -> Option<Self> {
         match path.is_file() {
             true if Bundle::is_one(path) => Some(Self::Replay),
+            true if is_compose(path) => Some(Self::Scenario),
             true => Self::of(&text::read(path).ok()?),
             false => scenarios::is_built_in(path).then_some(Self::Scenario),
         }

@@ -10,12 +10,14 @@ use testbed::commands::{examine_host, missing_program};
 use testbed::fingerprint::Fingerprints;
 use testbed::replay::{ReplayError, ReplayFile, SavedRun};
 use testbed::report::GuestReport;
-use testbed::spec::CommandSpec;
+use testbed::spec::{CommandSpec, ContainerSpec, ServiceSpec, VolumeSource};
 use testbed::{RunSpec, Seed};
 
+#[cfg(feature = "images")]
+use crate::commands::images::take_images;
 use crate::file_kind::FileKind;
 use crate::problem::{Problem, warn};
-use crate::text::{counted, one_line};
+use crate::text::{counted, one_line, quoted};
 use crate::wrap::wrapped;
 
 /// How many differences of fingerprints are printed.
@@ -31,20 +33,31 @@ pub(crate) struct CommandPermission {
     pub(crate) folder: Option<PathBuf>,
 }
 
+// All that a replay's commands need from their user.
+#[derive(Clone, Debug, Default, Args)]
+pub(crate) struct ReplayInputs {
+    #[command(flatten)]
+    pub(crate) permission: CommandPermission,
+    /// Run the container images of this archive, in place of the replay's own
+    #[arg(long, value_name = "FILE", value_hint = ValueHint::AnyPath)]
+    pub(crate) images: Vec<PathBuf>,
+}
+
 fn existing_folder(text: &str) -> io::Result<PathBuf> {
     let path = fs::canonicalize(text)?;
     if path.is_dir() { Ok(path) } else { Err(io::ErrorKind::NotADirectory.into()) }
 }
 
-impl CommandPermission {
+impl ReplayInputs {
     /// Reads a replay. One with commands needs the permission, and a machine that can run them.
     pub(crate) fn load(&self, path: &Path) -> Result<ReplayFile, Problem> {
-        let read = if self.allow_commands { ReplayFile::load_with_commands } else { ReplayFile::inspect };
+        let read =
+            if self.permission.allow_commands { ReplayFile::load_with_commands } else { ReplayFile::inspect };
         let mut file = read(path).map_err(|error| {
             Problem::of_wrong_kind(path, FileKind::Replay).unwrap_or_else(|| error.into())
         })?;
         let ReplayFile::Run(replay) = &mut file else { return Ok(file) };
-        if let Some(folder) = &self.folder {
+        if let Some(folder) = &self.permission.folder {
             if replay.is_bundle() {
                 let what = format!("{}: a bundle runs only its own files", path.display());
                 return Err(Problem::refused(
@@ -55,7 +68,7 @@ impl CommandPermission {
             replay.set_folder(folder);
         }
         let all = replay.commands();
-        if !all.is_empty() && !self.allow_commands {
+        if !all.is_empty() && !self.permission.allow_commands {
             let what =
                 format!("{} would run these commands:\n{}", path.display(), listing(&all, &replay.spec));
             let help = match Bundle::is_one(path) {
@@ -65,17 +78,25 @@ impl CommandPermission {
             return Err(Problem::refused(what, help));
         }
         check_folder(path, replay)?;
+        if !self.images.is_empty() {
+            take_images(path, replay, &self.images)?;
+        }
         require(&replay.spec)?;
         Ok(file)
     }
 
-    /// Like [`CommandPermission::load`], for a command that cannot use a counterexample.
+    /// Like [`ReplayInputs::load`], for a command that cannot use a counterexample.
     pub(crate) fn load_run(&self, path: &Path) -> Result<SavedRun, Problem> {
         match self.load(path)? {
             ReplayFile::Run(replay) => Ok(*replay),
             _ => Err(ReplayError::NotARun { path: path.display().to_string() }.into()),
         }
     }
+}
+
+#[cfg(not(feature = "images"))]
+fn take_images(_: &Path, _: &mut SavedRun, _: &[PathBuf]) -> Result<(), Problem> {
+    Err(Problem::refused("this build lacks the feature `images`", "leave out --images"))
 }
 
 /// Warns of a replay that may run another project's code, and refuses one whose code is gone.
@@ -110,7 +131,8 @@ fn listing(all: &[CommandSpec], spec: &RunSpec) -> String {
         let tests =
             commands.test.iter().flat_map(|test| &test.folder).map(|it| format!("the commands in {it}"));
         let folder = (index == 0).then(|| format!("with {{here}} = {}", commands.folder.display()));
-        let all = texts.chain(tests).chain(flags).chain(settings).chain(folder);
+        let all =
+            texts.chain(tests).chain(container_lines(commands)).chain(flags).chain(settings).chain(folder);
         let new = Vec::from_iter(all.filter(|line| !lines.contains(line)));
         lines.extend(new);
     }
@@ -118,9 +140,33 @@ fn listing(all: &[CommandSpec], spec: &RunSpec) -> String {
     Vec::from_iter(lines.iter().map(|line| format!("  {}", one_line(line)))).join("\n")
 }
 
+fn container_lines(commands: &CommandSpec) -> BTreeSet<String> {
+    let mut lines = BTreeSet::new();
+    lines.extend(commands.has_templates().then(|| format!("the commands in {}", ServiceSpec::TEMPLATES)));
+    for container in commands.containers() {
+        lines.insert(format!("with the image {} = {}", container.image, container.digest));
+        for volume in &container.volumes {
+            if let VolumeSource::Host(path) = &volume.source {
+                lines.insert(format!("with the host's {} at {}", path.display(), volume.target));
+            }
+        }
+    }
+    lines
+}
+
 /// Refuses a run whose commands this machine cannot start.
 pub(crate) fn require(spec: &RunSpec) -> Result<(), Problem> {
     let Some(commands) = &spec.system.commands else { return Ok(()) };
+    for ContainerSpec { image, digest, .. } in commands.containers() {
+        if let Err(error) = commands.host.image(digest) {
+            let what = format!("{}: the image {image} ({digest}): {error}", spec.scenario);
+            let help = format!(
+                "run `docker save --output images.tar {}`, and `seedbed images load images.tar`",
+                quoted(image)
+            );
+            return Err(Problem::refused(one_line(&what), one_line(&help)));
+        }
+    }
     if let Some(program) = missing_program(spec) {
         let help = match &commands.install {
             Some(install) => format!("the scenario says to install it with: {}", one_line(install)),

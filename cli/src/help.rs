@@ -24,7 +24,19 @@ const GROUPS: [(&str, &[&str]); 7] = [
         ],
     ),
     ("Learn", &["grade"]),
-    ("Set up", &["new", "list", "doctor", "schema", "completions", "man"]),
+    (
+        "Set up",
+        &[
+            "new",
+            "list",
+            #[cfg(feature = "images")]
+            "images",
+            "doctor",
+            "schema",
+            "completions",
+            "man",
+        ],
+    ),
 ];
 
 const EXAMPLE: &str = "  seedbed run quickstart --open

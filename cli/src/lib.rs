@@ -4,6 +4,7 @@
 //! are in `exit.rs`, and every error that a user can cause is in `problem.rs`.
 
 mod args;
+mod changes;
 mod commands;
 mod examples;
 mod exit;
@@ -108,6 +109,8 @@ fn run() -> Exit {
         Command::Storage(StorageCommand::Dump(args)) => commands::storage::dump(&args, &term),
         Command::New(args) => commands::new::run(&args, &term),
         Command::Doctor(args) => Ok(commands::doctor::run(&args, &term)),
+        #[cfg(feature = "images")]
+        Command::Images(command) => commands::images::run(&command, &term),
         Command::Schema => Ok(commands::schema::run(&term)),
         Command::Completions(args) => Ok(commands::completions::run(&args, &term)),
         Command::Man(args) => commands::man::run(&args, &term),

@@ -4,7 +4,7 @@ RUN apt-get update && apt-get install -y --no-install-recommends python3 && apt-
 WORKDIR /opt/antithesis/test/v1/shop
 RUN add() { printf '#!/bin/sh\ncd /shop\n%s\n' "$2" >"$1" && chmod +x "$1"; } \
     && add first_accounts 'python3 create_accounts.py' \
-    && add singleton_driver_pay 'SEEDBED_COPY=1 python3 pay.py & SEEDBED_COPY=2 python3 pay.py' \
+    && add singleton_driver_pay 'for copy in 1 2; do SEEDBED_COPY=$copy timeout 9 python3 pay.py & done; wait $!; [ $? = 124 ]' \
     && add eventually_audit 'python3 audit.py'
 WORKDIR /shop
 COPY audit.py create_accounts.py pay.py shop_client.py ./

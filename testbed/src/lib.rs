@@ -26,6 +26,8 @@ mod compat;
 pub mod explain;
 pub mod fingerprint;
 pub mod hunt;
+#[cfg(feature = "images")]
+pub mod images;
 pub mod limits;
 pub mod metrics;
 mod planning;

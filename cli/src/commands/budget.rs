@@ -13,7 +13,8 @@ use testbed::{RunContext, RunResult, Seed, Verdict, usual};
 
 use super::reproduce;
 use super::sweep::progress::{ProgressReporter, RunCounts};
-use crate::args::{JOBS_MAX, ScenarioChanges};
+use crate::args::JOBS_MAX;
+use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::scenarios;

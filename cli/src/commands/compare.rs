@@ -22,7 +22,8 @@ use testbed::{RunContext, RunSpec, Seed};
 use self::variants::Experiment;
 pub(crate) use self::variants::{axis, bounded};
 use super::{reject_unreachable_bug, reproduce};
-use crate::args::{CompareArgs, ScenarioChanges};
+use crate::args::CompareArgs;
+use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
@@ -120,7 +121,11 @@ impl Comparison<'_> {
     fn run_line(&self, variant: usize, seed: Seed) -> String {
         let (cell, changes) = (&self.experiment.cells[variant], &self.args.changes);
         let set = [self.experiment.set.as_slice(), &cell.set].concat();
-        reproduce(cell.scenario.source(), &ScenarioChanges { set, ..changes.clone() }, seed)
+        reproduce(
+            cell.scenario.source(),
+            &ScenarioChanges { set, images: Vec::new(), ..changes.clone() },
+            seed,
+        )
     }
 }
 

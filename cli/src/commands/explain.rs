@@ -15,7 +15,7 @@ use testbed::view::wording::headline;
 use super::replay_line;
 use crate::args::JOBS_MAX;
 use crate::exit::Exit;
-use crate::guests::{CommandPermission, warn_of_misses};
+use crate::guests::{ReplayInputs, warn_of_misses};
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::term::{Style, Terminal};
@@ -42,7 +42,7 @@ pub(crate) struct ExplainArgs {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=JOBS_MAX))]
     jobs: Option<u16>,
     #[command(flatten)]
-    commands: CommandPermission,
+    commands: ReplayInputs,
     /// Print the result as JSON
     #[arg(long)]
     json: bool,

@@ -20,7 +20,8 @@ use testbed::{RunContext, Seed, Verdict};
 
 use super::sweep::args::RunSelectionArgs;
 use super::sweep::progress::{ProgressReporter, RunCounts};
-use crate::args::{JOBS_MAX, LimitArgs, ScenarioChanges};
+use crate::args::{JOBS_MAX, LimitArgs};
+use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::interrupt::stop_on_interrupt;
 use crate::limits::Limits;

@@ -10,6 +10,8 @@ pub(crate) mod explain;
 pub(crate) mod explore;
 pub(crate) mod grade;
 pub(crate) mod hunt;
+#[cfg(feature = "images")]
+pub(crate) mod images;
 pub(crate) mod list;
 pub(crate) mod maelstrom;
 pub(crate) mod man;
@@ -40,7 +42,7 @@ use testbed::replay::SavedRun;
 use testbed::scenario::{Scenario, Source};
 use testbed::{Bug, Seed};
 
-use crate::args::ScenarioChanges;
+use crate::changes::ScenarioChanges;
 use crate::problem::Problem;
 use crate::text::{command_line, myself};
 use crate::version::VERSION;
@@ -89,5 +91,6 @@ pub(crate) fn reject_unreachable_bug<'a>(
 pub(crate) fn changed(changes: &ScenarioChanges) -> Vec<String> {
     let set = changes.set.iter().flat_map(|set| ["--set".to_owned(), set.clone()]);
     let bug = changes.bug.iter().flat_map(|bug| ["--bug".to_owned(), bug.to_string()]);
-    set.chain(bug).collect()
+    let images = changes.images.iter().flat_map(|path| ["--images".to_owned(), path.display().to_string()]);
+    set.chain(images).chain(bug).collect()
 }

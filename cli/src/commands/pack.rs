@@ -1,5 +1,6 @@
 //! `seedbed pack`: writes a replay and all that its run read from the host into one file.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -11,7 +12,7 @@ use testbed::{NodeId, Time};
 
 use super::{replay_line, shell};
 use crate::exit::Exit;
-use crate::guests::CommandPermission;
+use crate::guests::ReplayInputs;
 use crate::problem::Problem;
 use crate::show;
 use crate::term::{OutputStream, Terminal};
@@ -47,7 +48,7 @@ pub(crate) struct PackArgs {
     #[arg(long, value_name = "COMMAND")]
     with: Vec<String>,
     #[command(flatten)]
-    commands: CommandPermission,
+    commands: ReplayInputs,
 }
 
 pub(crate) fn run(args: &PackArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -107,24 +108,34 @@ pub(super) fn pack(
 }
 
 fn summary(bundle: &SavedRun, path: &Path) -> String {
-    let files = bundle.host().recorded_files();
+    // Each file with the name of its image.
+    let mut files =
+        Vec::from_iter(bundle.host().recorded_files().into_iter().map(|(file, size)| (None, file, size)));
+    let containers = bundle.spec.system.commands.iter().flat_map(|commands| commands.containers());
+    for (digest, name) in BTreeMap::from_iter(containers.map(|it| (&it.digest, &it.image))) {
+        let recorded = bundle.host().image(digest).map(|image| image.recorded_files()).unwrap_or_default();
+        files.extend(recorded.into_iter().map(|(file, size)| (Some(name), file, size)));
+    }
     let mut text = format!(
         "packed      {} of {} into {} ({})\n",
         counted(files.len() as u64, "file"),
-        bytes(files.iter().map(|(_, size)| size).sum()),
+        bytes(files.iter().map(|(.., size)| size).sum()),
         path.display(),
         bytes(fs::metadata(path).map_or(0, |file| file.len())),
     );
     // A project may lie in a system folder. One in the root holds those folders, but not as its own.
     let project = bundle.folder().filter(|folder| folder.parent().is_some());
-    let is_own = |file: &&PathBuf| {
+    let is_own = |file: &Path| {
         project.is_some_and(|folder| file.starts_with(folder))
             || !SYSTEM_PATHS.iter().any(|it| file.starts_with(it))
     };
-    let own = Vec::from_iter(files.iter().map(|(file, _)| file).filter(is_own));
-    if !own.is_empty() {
+    files.retain(|(_, file, _)| is_own(file));
+    if !files.is_empty() {
         text += "check       these lie outside the system's folders, and may hold secrets:\n";
-        text.extend(own.iter().map(|file| format!("  {}\n", one_line(&file.to_string_lossy()))));
+    }
+    for (image, file, _) in files {
+        let place = image.map_or(String::new(), |name| format!(" of {name}"));
+        text += &format!("  {}\n", one_line(&format!("{}{place}", file.display())));
     }
     text
 }

@@ -18,7 +18,8 @@ use testbed::{Digest, Report, RunContext, RunResult};
 
 use super::nearby::NearbyCheck;
 use super::{refresh, replay_line, reproduce, retrace, stop_early};
-use crate::args::{ExpectedResult, ReplayArgs, ScenarioChanges};
+use crate::args::{ExpectedResult, ReplayArgs};
+use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::guests;
 use crate::lines::LineWriter;
@@ -172,8 +173,12 @@ pub(super) fn chapter(file: &Path, replay: &SavedRun, run: &RunResult) -> Chapte
 /// The origin of the replay, and changes since it was saved.
 fn notes(replay: &SavedRun, folder: LineFolder) -> String {
     let source = &replay.scenario;
-    let changes =
-        ScenarioChanges { set: source.set.clone(), bug: replay.spec.bugs.0, row: source.row.clone() };
+    let changes = ScenarioChanges {
+        set: source.set.clone(),
+        bug: replay.spec.bugs.0,
+        row: source.row.clone(),
+        images: Vec::new(),
+    };
     let mut text = folder.command("made from   ", &reproduce(source, &changes, replay.spec.seed));
     text.extend(
         replay

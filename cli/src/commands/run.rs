@@ -27,7 +27,8 @@ use crate::wrap::wrapped;
 
 /// Runs the scenario and prints its report.
 pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
-    let scenario = scenarios::load_row(&args.scenario, &args.changes.set, args.changes.row.as_deref())?;
+    let scenario =
+        scenarios::load_row(&args.scenario, &args.changes.overrides(), args.changes.row.as_deref())?;
     reject_unreachable_bug(args.changes.bug, iter::once(&scenario))?;
     let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
     let limits = Limits::new(args.limits, 1)?;

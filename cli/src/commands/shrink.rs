@@ -17,7 +17,7 @@ use super::{pack, record, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
 use crate::exit::Exit;
 use crate::file_kind::FileKind;
-use crate::guests;
+use crate::guests::{self, ReplayInputs};
 use crate::interrupt::stop_on_interrupt;
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
@@ -79,13 +79,14 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
 
 fn load(args: &ShrinkArgs) -> Result<(Source, RunSpec), Problem> {
     if is_replay(&args.target) {
-        let replay = args.commands.load_run(&args.target)?;
+        let inputs = ReplayInputs { permission: args.commands.clone(), images: args.changes.images.clone() };
+        let replay = inputs.load_run(&args.target)?;
         return Ok((replay.scenario, replay.spec));
     }
     if args.commands.folder.is_some() {
         return Err(Problem::refused("a scenario runs the files of its own folder", "leave out --folder"));
     }
-    let scenario = scenarios::load_row(&args.target, &args.changes.set, args.changes.row.as_deref())?;
+    let scenario = scenarios::load_row(&args.target, &args.changes.overrides(), args.changes.row.as_deref())?;
     reject_unreachable_bug(args.changes.bug, iter::once(&scenario))?;
     let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
     Ok((scenario.source().clone(), spec))

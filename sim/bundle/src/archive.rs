@@ -83,7 +83,7 @@ impl Bundle {
         let mut members = members_of(&mut archive)?;
         next_member(&mut members, INDEX_NAME)?;
         next_member(&mut members, REPLAY_NAME)?;
-        for (path, content) in self.index.files() {
+        for (_, path, content) in self.index.files() {
             let mut member = next_member(&mut members, &member_name(content))?;
             if member.size() != content.size {
                 return Err(BundleError::damaged(format!("{path:?} has the wrong size")));
@@ -130,7 +130,7 @@ fn check_size(part: &'static str, size: u64, most: u64) -> Result<(), BundleErro
 }
 
 fn check_contents(index: &Index) -> Result<(), BundleError> {
-    let sizes = index.files().map(|(_, content)| content.size);
+    let sizes = index.files().map(|(.., content)| content.size);
     check_size("files", sizes.fold(0, u64::saturating_add), CONTENT_BYTES_MAX)
 }
 
@@ -148,9 +148,10 @@ impl Host {
             check_size(name, text.len() as u64, TEXT_BYTES_MAX)?;
             archive.append_data(&mut header(text.len() as u64), name, text.as_bytes())?;
         }
-        for (path, content) in index.files() {
+        for (image, path, content) in index.files() {
             let unreadable = |error| BundleError::Unreadable(path.to_owned(), error);
-            let source = self.content_path(path).map_err(unreadable)?;
+            let host = image.map_or_else(|| Ok(self.clone()), |digest| self.image(digest));
+            let source = host.and_then(|host| host.content_path(path)).map_err(unreadable)?;
             let file = File::open(&source).map_err(unreadable)?;
             archive.append_data(&mut header(content.size), member_name(content), file.take(content.size))?;
             // A check before the copy would miss a change during it.

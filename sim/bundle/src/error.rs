@@ -34,7 +34,7 @@ pub enum BundleError {
     #[error("the cache {0} cannot be written: {1}; set XDG_CACHE_HOME to a folder with room")]
     Cache(PathBuf, io::Error),
     /// The user has no home.
-    #[error("the bundle needs a cache; set XDG_CACHE_HOME to a folder with room")]
+    #[error("bundles and images need a cache; set XDG_CACHE_HOME to a folder with room")]
     NoCache,
 }
 

@@ -8,8 +8,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::{fmt, io};
 
 use crate::cache::Cache;
-use crate::index::{Answers, Content, EntryKind, Index, LINK_LOOP, NOT_FOUND, Name, Status, error_number};
-use crate::live;
+#[cfg(feature = "images")]
+use crate::images::open as open_image;
+use crate::index::{
+    Answers, Content, EntryKind, Index, LINK_LOOP, NOT_FOUND, Name, Status, Tree, error_number,
+};
+use crate::live::{self, ThisMachine};
+use crate::source::Source;
 
 /// The most links in one path (path_resolution(7)).
 const LINKS_MAX: u32 = 40;
@@ -17,8 +22,25 @@ const LINKS_MAX: u32 = 40;
 /// The files of a machine. The default is this machine. Clones share their record.
 ///
 /// The errors of all methods are those of the system calls.
-#[derive(Clone, Default)]
-pub struct Host(Option<Arc<Mutex<Record>>>);
+#[derive(Clone)]
+pub struct Host {
+    /// A bundle never asks it.
+    source: Arc<dyn Source>,
+    record: Option<Arc<Mutex<Record>>>,
+    /// The digest, if these are the files of an image.
+    image: Option<Arc<str>>,
+}
+
+impl Default for Host {
+    fn default() -> Self {
+        Self { source: Arc::new(ThisMachine), record: None, image: None }
+    }
+}
+
+#[cfg(not(feature = "images"))]
+fn open_image(_: &str) -> io::Result<Arc<dyn Source>> {
+    Err(io::Error::other("this build lacks the feature `images`"))
+}
 
 struct Record {
     index: Index,
@@ -37,11 +59,12 @@ impl Host {
     }
 
     pub(crate) fn with(index: Index, cache: Option<Cache>) -> Self {
-        Self(Some(Arc::new(Mutex::new(Record { index, cache, misses: BTreeSet::new() }))))
+        let record = Record { index, cache, misses: BTreeSet::new() };
+        Self { record: Some(Arc::new(Mutex::new(record))), ..Self::default() }
     }
 
     fn record(&self) -> Option<MutexGuard<'_, Record>> {
-        self.0.as_ref().map(|record| record.lock().unwrap_or_else(PoisonError::into_inner))
+        self.record.as_ref().map(|record| record.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     pub(crate) fn index(&self) -> Index {
@@ -50,12 +73,21 @@ impl Host {
 
     /// Whether it is this machine, and keeps no record.
     pub fn is_live(&self) -> bool {
-        self.0.is_none()
+        self.record.is_none()
     }
 
-    /// The files whose content the record holds, each with its size in bytes.
+    /// The files of the container image with this digest. They share the record.
+    pub fn image(&self, digest: &str) -> io::Result<Self> {
+        let is_bundle = self.record().is_some_and(|record| record.cache.is_some());
+        let source = if is_bundle { Arc::clone(&self.source) } else { open_image(digest)? };
+        Ok(Self { source, record: self.record.clone(), image: Some(digest.into()) })
+    }
+
+    /// The files of this machine or image whose content the record holds, each with its size in bytes.
     pub fn recorded_files(&self) -> Vec<(PathBuf, u64)> {
-        self.index().files().map(|(path, content)| (path.to_owned(), content.size)).collect()
+        let mut index = self.index();
+        let files = index.tree(self.image.as_deref()).files();
+        files.map(|(path, content)| (path.to_owned(), content.size)).collect()
     }
 
     /// The paths about which a bundle was asked and knows nothing. They counted as missing.
@@ -66,37 +98,39 @@ impl Host {
     fn ask<T: Clone>(
         &self,
         path: &Path,
-        table: fn(&mut Index) -> &mut Answers<T>,
-        of_machine: fn(&Path) -> io::Result<T>,
+        table: fn(&mut Tree) -> &mut Answers<T>,
+        of_source: impl FnOnce() -> io::Result<T>,
     ) -> io::Result<T> {
-        let Some(mut record) = self.record() else { return of_machine(path) };
-        if let Some(answer) = table(&mut record.index).0.get(path) {
+        let Some(mut record) = self.record() else { return of_source() };
+        let Record { index, cache, misses } = &mut *record;
+        let tree = index.tree(self.image.as_deref());
+        if let Some(answer) = table(tree).0.get(path) {
             return answer.clone().map_err(io::Error::from_raw_os_error);
         }
-        if record.cache.is_some() {
-            if !record.index.rules_out(path) {
-                record.misses.insert(path.to_owned());
+        if cache.is_some() {
+            if !tree.rules_out(path) {
+                misses.insert(path.to_owned());
             }
             return Err(io::Error::from_raw_os_error(NOT_FOUND));
         }
-        let answer = of_machine(path).map_err(|error| error_number(&error));
-        table(&mut record.index).0.insert(path.to_owned(), answer.clone());
+        let answer = of_source().map_err(|error| error_number(&error));
+        table(tree).0.insert(path.to_owned(), answer.clone());
         answer.map_err(io::Error::from_raw_os_error)
     }
 
     /// Looks up an absolute path whose folder is [resolved](Self::resolve).
     pub fn status(&self, path: &Path) -> io::Result<Status> {
-        self.ask(path, |index| &mut index.statuses, live::status)
+        self.ask(path, |tree| &mut tree.statuses, || self.source.status(path))
     }
 
     /// The entries of a resolved folder, in the order of their names.
     pub fn list(&self, folder: &Path) -> io::Result<Vec<(OsString, EntryKind)>> {
-        let listing = self.ask(folder, |index| &mut index.listings, live::list)?;
+        let listing = self.ask(folder, |tree| &mut tree.listings, || self.source.list(folder))?;
         Ok(listing.into_iter().map(|(name, kind)| (name.0.into(), kind)).collect())
     }
 
     fn content(&self, path: &Path) -> io::Result<Content> {
-        self.ask(path, |index| &mut index.contents, live::content)
+        self.ask(path, |tree| &mut tree.contents, || live::content(&self.source.content_path(path)?))
     }
 
     /// The SHA-256 of a resolved file, in hexadecimal.
@@ -107,11 +141,11 @@ impl Host {
     /// The file of this machine that holds the content of a resolved file.
     pub fn content_path(&self, path: &Path) -> io::Result<PathBuf> {
         if self.is_live() {
-            return Ok(path.to_owned());
+            return self.source.content_path(path);
         }
         let content = self.content(path)?;
         let cached = self.record().and_then(|record| Some(record.cache.as_ref()?.path_of(path, &content)));
-        Ok(cached.unwrap_or_else(|| path.to_owned()))
+        cached.map_or_else(|| self.source.content_path(path), Ok)
     }
 
     /// Opens a resolved file for reading.
@@ -137,6 +171,14 @@ impl Host {
     /// The absolute path of a file, without links and `..`.
     pub fn resolve(&self, path: &Path) -> io::Result<PathBuf> {
         self.walk(PathBuf::new(), &self.absolute(path), &mut 0)
+    }
+
+    /// Like [`resolve`](Self::resolve), for a path whose end need not exist.
+    pub fn resolve_partly(&self, path: &Path) -> PathBuf {
+        self.resolve(path).unwrap_or_else(|_| match path.parent().zip(path.file_name()) {
+            Some((folder, name)) => self.resolve_partly(folder).join(name),
+            None => path.to_owned(),
+        })
     }
 
     fn walk(&self, mut reached: PathBuf, rest: &Path, links: &mut u32) -> io::Result<PathBuf> {
@@ -182,7 +224,8 @@ impl Host {
 /// Two hosts are equal if both are live, or one is a clone of the other.
 impl PartialEq for Host {
     fn eq(&self, other: &Self) -> bool {
-        self.0.as_ref().map(Arc::as_ptr) == other.0.as_ref().map(Arc::as_ptr)
+        self.image == other.image
+            && self.record.as_ref().map(Arc::as_ptr) == other.record.as_ref().map(Arc::as_ptr)
     }
 }
 

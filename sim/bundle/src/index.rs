@@ -23,6 +23,8 @@ pub enum EntryKind {
     Folder,
     /// A symbolic link.
     Link,
+    /// A named pipe of an image.
+    Fifo,
 }
 
 /// The result of a look-up that does not follow a final link.
@@ -33,15 +35,31 @@ pub struct Status {
     pub kind: EntryKind,
     /// The bits of chmod(2).
     pub mode: u32,
-    /// The time of the last write, in seconds since 1970. It is 0 for a folder.
+    /// The time of the last write, in seconds since 1970. It is 0 for a folder of a machine.
     pub modified: i64,
     /// In bytes. It is 0 for a folder.
     pub size: u64,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) target: Option<Name>,
+    /// The user and the group. Only a file of an image has them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub owner: Option<(u32, u32)>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) links: Option<HardLinks>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct HardLinks {
+    pub(crate) count: u32,
+    pub(crate) first: Name,
 }
 
 impl Status {
+    /// If it is a file of an image with several names: their number, and the first of them.
+    pub fn hard_links(&self) -> Option<(u32, &Path)> {
+        self.links.as_ref().map(|links| (links.count, links.first.0.as_path()))
+    }
+
     /// The target, if the file is a link.
     pub fn target(&self) -> Option<&Path> {
         self.target.as_ref().map(|target| target.0.as_path())
@@ -120,13 +138,38 @@ pub(crate) struct Index {
     pub(crate) format: u32,
     pub(crate) working_folder: Name,
     pub(crate) search_path: Vec<Name>,
+    #[serde(flatten)]
+    pub(crate) machine: Tree,
+    /// By their digests.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) images: BTreeMap<String, Tree>,
+}
+
+/// The answers about the files of a machine, or of one image.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct Tree {
     pub(crate) statuses: Answers<Status>,
     pub(crate) listings: Answers<Listing>,
     pub(crate) contents: Answers<Content>,
 }
 
 impl Index {
-    /// The files whose content follows in the bundle, in that order.
+    pub(crate) fn tree(&mut self, image: Option<&str>) -> &mut Tree {
+        match image {
+            Some(digest) => self.images.entry(digest.to_owned()).or_default(),
+            None => &mut self.machine,
+        }
+    }
+
+    /// The files whose content follows in the bundle, in that order. Each has the digest of its image.
+    pub(crate) fn files(&self) -> impl Iterator<Item = (Option<&str>, &Path, &Content)> {
+        let images = self.images.iter().map(|(digest, tree)| (Some(digest.as_str()), tree));
+        let trees = [(None, &self.machine)].into_iter().chain(images);
+        trees.flat_map(|(image, tree)| tree.files().map(move |(path, content)| (image, path, content)))
+    }
+}
+
+impl Tree {
     pub(crate) fn files(&self) -> impl Iterator<Item = (&Path, &Content)> {
         self.contents.0.iter().filter_map(|(path, answer)| Some((path.as_path(), answer.as_ref().ok()?)))
     }

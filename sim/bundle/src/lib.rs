@@ -3,6 +3,8 @@
 //! A run of commands asks a [`Host`] for each file, listing and look-up. A recording host keeps its answers, and a
 //! *bundle* is one file with those answers and a replay. The host of a bundle gives the same answers on any machine.
 //!
+//! A container image is a host too, within the one whose cache or bundle has it.
+//!
 //! ```text
 //! Host::recording → a run → Host::pack → a file → Bundle::open → Bundle::unpack → Host → the same run
 //! ```
@@ -13,8 +15,11 @@ mod archive;
 mod cache;
 mod error;
 mod host;
+#[cfg(feature = "images")]
+mod images;
 mod index;
 mod live;
+mod source;
 #[cfg(all(test, unix))]
 mod tests;
 
@@ -22,4 +27,6 @@ pub use archive::Bundle;
 pub use cache::cache_folder;
 pub use error::BundleError;
 pub use host::Host;
+#[cfg(feature = "images")]
+pub use images::image_store;
 pub use index::{EntryKind, Status};

@@ -7,6 +7,7 @@ use std::{env, io};
 use sha2::{Digest as _, Sha256};
 
 use crate::index::{Content, EntryKind, Listing, NOT_FOUND, Name, Status};
+use crate::source::Source;
 
 pub(crate) fn working_folder() -> PathBuf {
     env::current_dir().unwrap_or_else(|_| "/".into())
@@ -25,17 +26,36 @@ fn kind_of(file_type: FileType) -> Option<EntryKind> {
     }
 }
 
-pub(crate) fn status(path: &Path) -> io::Result<Status> {
-    let metadata = fs::symlink_metadata(path)?;
-    let kind = kind_of(metadata.file_type()).ok_or(io::Error::from_raw_os_error(NOT_FOUND))?;
-    let (mode, modified) = mode_and_time(&metadata);
-    let status = Status { kind, mode, modified, size: metadata.len(), target: None };
-    Ok(match kind {
-        EntryKind::File => status,
-        // A folder's time and size change with unrelated files.
-        EntryKind::Folder => Status { modified: 0, size: 0, ..status },
-        EntryKind::Link => Status { target: Some(Name(fs::read_link(path)?)), ..status },
-    })
+pub(crate) struct ThisMachine;
+
+impl Source for ThisMachine {
+    fn status(&self, path: &Path) -> io::Result<Status> {
+        let metadata = fs::symlink_metadata(path)?;
+        let kind = kind_of(metadata.file_type()).ok_or(io::Error::from_raw_os_error(NOT_FOUND))?;
+        let (mode, modified) = mode_and_time(&metadata);
+        let status =
+            Status { kind, mode, modified, size: metadata.len(), owner: None, target: None, links: None };
+        Ok(match kind {
+            EntryKind::File | EntryKind::Fifo => status,
+            // A folder's time and size change with unrelated files.
+            EntryKind::Folder => Status { modified: 0, size: 0, ..status },
+            EntryKind::Link => Status { target: Some(Name(fs::read_link(path)?)), ..status },
+        })
+    }
+
+    fn list(&self, folder: &Path) -> io::Result<Listing> {
+        let mut listing = Listing::new();
+        for entry in fs::read_dir(folder)? {
+            let entry = entry?;
+            listing.extend(kind_of(entry.file_type()?).map(|kind| (Name(entry.file_name().into()), kind)));
+        }
+        listing.sort_by(|(one, _), (other, _)| one.cmp(other));
+        Ok(listing)
+    }
+
+    fn content_path(&self, path: &Path) -> io::Result<PathBuf> {
+        Ok(path.to_owned())
+    }
 }
 
 #[cfg(unix)]
@@ -48,16 +68,6 @@ fn mode_and_time(metadata: &Metadata) -> (u32, i64) {
 #[cfg(not(unix))]
 fn mode_and_time(_: &Metadata) -> (u32, i64) {
     (0, 0)
-}
-
-pub(crate) fn list(folder: &Path) -> io::Result<Listing> {
-    let mut listing = Listing::new();
-    for entry in fs::read_dir(folder)? {
-        let entry = entry?;
-        listing.extend(kind_of(entry.file_type()?).map(|kind| (Name(entry.file_name().into()), kind)));
-    }
-    listing.sort_by(|(one, _), (other, _)| one.cmp(other));
-    Ok(listing)
 }
 
 pub(crate) fn content(path: &Path) -> io::Result<Content> {

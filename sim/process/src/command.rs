@@ -23,6 +23,8 @@ pub struct Command {
     pub has_terminal: bool,
     /// Folders of the host that come before the system's on its `PATH`.
     pub path_folders: Vec<PathBuf>,
+    /// In a container, it replaces [`Container::user`](crate::Container::user).
+    pub user: Option<String>,
 }
 
 /// A signal that asks a program to end.
@@ -81,6 +83,18 @@ pub enum StartError {
     /// No executable file has this name.
     #[error("there is no program `{0}`")]
     NoProgram(String),
+    /// A container has this program, but cannot run it.
+    #[error("`{0}` cannot run: {1}; check its mode, its architecture, and its interpreter or loader")]
+    BadProgram(String, io::Error),
+    /// A container's working folder is none, or is closed to its user.
+    #[error("the working folder {0} cannot be entered: {1}")]
+    NoFolder(PathBuf, io::Error),
+    /// A container lacks this user.
+    #[error("/etc/passwd has no user `{0}`")]
+    NoUser(String),
+    /// A container lacks this group.
+    #[error("/etc/group has no group `{0}`")]
+    NoGroup(String),
     /// The host refused. A container may forbid `ptrace` or fixed addresses.
     #[error("{0}")]
     Host(#[from] io::Error),

@@ -208,16 +208,21 @@ pub(crate) struct Descriptor {
 }
 
 impl Descriptor {
-    /// Unlike a drop, this releases the process's locks, and may start the write-back of a file.
-    pub(crate) fn close(self, kernel: &Kernel, process: &Process) {
+    /// Closing any descriptor of a file releases all record locks that the process has on it.
+    pub(crate) fn release_locks(&self, kernel: &Kernel, process: &Process) {
         let Some(file) = self.description.file().filter(|_| !self.description.has(libc::O_PATH)) else {
             return;
         };
-        // Closing any descriptor of a file releases all record locks that the process has on it.
-        if file.entry.inode.locks.borrow_mut().unlock(LockOwner::Process(process.id), WHOLE_FILE) {
+        if file.entry.inode.locks.borrow_mut().unlock(LockOwner::Process(file.node, process.id), WHOLE_FILE) {
             kernel.changes.announce();
         }
-        if let Some(stored) = file.stored().filter(|_| Rc::strong_count(&self.description) == 1) {
+    }
+
+    /// Unlike a drop, this releases the process's locks, and may start the write-back of a file.
+    pub(crate) fn close(self, kernel: &Kernel, process: &Process) {
+        self.release_locks(kernel, process);
+        let file = self.description.file().filter(|_| Rc::strong_count(&self.description) == 1);
+        if let Some(stored) = file.and_then(|file| file.stored()) {
             stored.close();
         }
     }

@@ -7,6 +7,7 @@ use std::rc::Rc;
 use nix::errno::Errno;
 use nix::libc;
 
+use crate::credentials::Credentials;
 use crate::files::{Caller, Entry, OpenFile, Opening, host_errno};
 use crate::mappings::MappedFile;
 use crate::trace::{ElfFile, Image};
@@ -19,6 +20,8 @@ const SCRIPTS_MAX: usize = 5;
 pub(crate) struct Executable {
     /// The binary.
     pub(crate) entry: Rc<Entry>,
+    /// Those with which it starts.
+    pub(crate) credentials: Credentials,
     program: ElfFile,
     loader: Option<ElfFile>,
     /// The path that the caller gave.
@@ -35,6 +38,8 @@ impl Executable {
             path: &self.path,
             prefix: &self.prefix,
             random,
+            user: self.credentials.user,
+            group: self.credentials.group,
         }
     }
 
@@ -55,7 +60,8 @@ impl Caller<'_> {
             if head.starts_with(b"\x7fELF") {
                 let program = self.read_elf(&opened)?;
                 let loader = program.loader_path()?.map(|path| self.loader(&path)).transpose()?;
-                return Ok(Executable { entry, program, loader, path: path.to_owned(), prefix });
+                let credentials = self.credentials().after_exec(&entry.inode.attributes());
+                return Ok(Executable { entry, credentials, program, loader, path: path.to_owned(), prefix });
             }
             let words = interpreter(&head).ok_or(Errno::ENOEXEC)?;
             entry = self.resolve(&self.working_folder(), &words[0], true)?;

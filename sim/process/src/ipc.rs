@@ -23,6 +23,8 @@ pub(crate) struct IpcObject<T> {
     /// The bytes of a segment, or the semaphores of a set.
     pub(crate) size: u64,
     pub(crate) creator: i32,
+    pub(crate) user: u32,
+    pub(crate) group: u32,
     /// The wall clock at its creation, and at its latest use.
     pub(crate) created: u64,
     pub(crate) used: Cell<u64>,

@@ -14,8 +14,10 @@ use program::time::Sleep;
 use crate::busy::BusyMeter;
 use crate::changes::Changes;
 use crate::code::CodeWatch;
+use crate::container::Container;
 use crate::files::{FileTree, LockWaits, MappedFiles};
 use crate::futex::FutexQueue;
+use crate::hosts::Hosts;
 use crate::ipc::Ipc;
 use crate::limits::{Excess, FILE_BYTES_MAX, MEMORY_BYTES};
 use crate::mappings::Mappings;
@@ -32,6 +34,8 @@ pub(crate) const RELEASE: &str = "6.1.0";
 
 pub(crate) struct Kernel {
     pub(crate) node: Node,
+    pub(crate) hosts: Rc<Hosts>,
+    pub(crate) container: Option<Container>,
     pub(crate) page: Rc<SharedPage>,
     pub(crate) changes: Changes,
     pub(crate) files: FileTree,
@@ -68,24 +72,30 @@ pub(crate) struct Kernel {
 }
 
 impl Kernel {
-    pub(crate) fn boot(node: Node, observer: Observer, mapped: MappedFiles) -> io::Result<Rc<Self>> {
+    pub(crate) fn boot(
+        node: Node,
+        observer: Observer,
+        mapped: MappedFiles,
+        container: Option<Container>,
+    ) -> io::Result<Rc<Self>> {
         // A refusal matters only to a guest that maps many files, and then shows as a gap.
         let _ = trace::raise_descriptor_limit();
-        let changes = Changes::default();
+        let changes = container.as_ref().and_then(Container::shared_changes).unwrap_or_default();
+        let hosts = Rc::new(Hosts::new(&node));
         let of_packets = changes.clone();
         node.on_packet(move || of_packets.announce());
         let random = RandomStreams::new(&mut node.rng());
         let kernel = Rc::new(Self {
             page: Rc::new(SharedPage::new()?),
             changes,
-            files: FileTree::new(&node, &observer, mapped),
+            files: FileTree::new(&hosts, &observer, mapped, container.as_ref()),
             lock_waits: LockWaits::default(),
             mappings: Mappings::default(),
             code: RefCell::default(),
             futexes: FutexQueue::default(),
             busy: RefCell::default(),
             brake: PollingBrake::default(),
-            network: Network::new(&node),
+            network: Network::new(&hosts),
             ipc: Ipc::default(),
             cores: Cell::new(1),
             memory_bytes: Cell::new(MEMORY_BYTES),
@@ -102,6 +112,8 @@ impl Kernel {
             random,
             _pin: CorePin::shared(),
             node,
+            hosts,
+            container,
         });
         drop(program::spawn(follow_clock_jumps(Rc::downgrade(&kernel))));
         Ok(kernel)

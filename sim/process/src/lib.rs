@@ -13,6 +13,8 @@
 //! | clocks, `RDTSC`, random bytes | the machine's clocks and the seed |
 //! | `CPUID`, auxiliary values, addresses | those of one fixed machine |
 //!
+//! A [`Container`] has the files of an image in place of the host's, and users of its own.
+//!
 //! This is no sandbox for hostile programs.
 //!
 //! # The path of a system call
@@ -40,6 +42,7 @@
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
 
 mod abi;
+mod accounts;
 mod aio;
 mod binary;
 mod busy;
@@ -49,6 +52,7 @@ mod child;
 mod clock;
 mod code;
 mod command;
+mod container;
 mod credentials;
 mod descriptor;
 mod epoll;
@@ -60,6 +64,7 @@ mod hosts;
 mod inotify;
 mod ipc;
 mod kernel;
+mod launch;
 mod lifecycle;
 mod limits;
 mod linux;
@@ -83,7 +88,8 @@ pub use busy::guest_cpu_time;
 pub use changes::Changes;
 pub use child::{Child, Input, Output};
 pub use command::{Command, StartError, StopSignal};
-pub use files::{DATA, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER, is_in_memory, path_of_stored};
+pub use container::{Container, Mount, MountSource, Origin, SharedDisk, SharedVolume};
+pub use files::{DATA, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER, path_of_stored};
 pub use gap::Gap;
 pub use limits::Excess;
 pub use linux::{LINUX_VERSION, Linux, check_tracing};

@@ -145,7 +145,10 @@ impl Kernel {
             self.forget(thread);
         }
         let descriptors = std::mem::take(&mut process.state.borrow_mut().descriptors);
-        drop(descriptors);
+        // A shared volume outlives the machine.
+        for descriptor in descriptors.0.into_values() {
+            descriptor.release_locks(self, process);
+        }
         process.timers.take();
         process.aio_contexts.take();
     }

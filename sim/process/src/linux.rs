@@ -1,11 +1,12 @@
 //! The interface of this crate: boot a machine's kernel, and start commands on it.
 
 use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::num::{NonZeroU16, NonZeroU64};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::time::Duration;
-use std::{env, fs, io};
+use std::{fs, io};
 
 use contract::Address;
 use nix::errno::Errno;
@@ -16,13 +17,15 @@ use sim::code::{BusyLoop, FunctionCoverage, StallRule};
 
 use crate::calls::FILTER;
 use crate::child::{Child, Input, Output};
-use crate::command::{Command, PATH, StartError, StopSignal};
+use crate::command::{Command, StartError, StopSignal};
+use crate::container::Container;
+use crate::credentials::{Ids, USER_ID};
 use crate::descriptor::{Description, DescriptorTable, Object};
-use crate::executable::Executable;
-use crate::files::{Caller, DATA, MappedFiles, Project, WritePosition};
+use crate::files::{Caller, Entry, MappedFiles, Project, WritePosition};
 use crate::kernel::Kernel;
+use crate::launch::Launch;
 use crate::limits::{Excess, MEMORY_BYTES};
-use crate::observer::{Observation, Observer};
+use crate::observer::Observer;
 use crate::pipe::Pipe;
 use crate::process::{Exit, INIT, Inheritance, Process};
 use crate::signal::Signal;
@@ -32,14 +35,6 @@ use crate::trace::{ElfFile, Image, SharedPage, Stop, Tracee, core_file};
 /// The version of the Linux that commands see. It grows with each change that alters their runs.
 pub const LINUX_VERSION: u32 = 2;
 
-/// The environment of every command, beside `PATH`. The user's own would make a run depend on their shell.
-const ENVIRONMENT: [(&str, &str); 4] = [
-    ("HOME", DATA),
-    ("TZ", "UTC"),
-    ("LANG", "C.UTF-8"),
-    // Python's caches would lie on the simulated disk, and draw the faults that are meant for the data.
-    ("PYTHONDONTWRITEBYTECODE", "1"),
-];
 /// These ask a program with a terminal for plain text.
 const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
 
@@ -49,7 +44,16 @@ const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
 /// The kernel's refusal.
 pub fn check_tracing() -> io::Result<()> {
     let program = &ElfFile::smallest()?;
-    let image = Image { program, loader: None, path: "probe".as_ref(), prefix: &[], random: [0; 16] };
+    let ids = Ids::all(USER_ID);
+    let image = Image {
+        program,
+        loader: None,
+        path: "probe".as_ref(),
+        prefix: &[],
+        random: [0; 16],
+        user: ids,
+        group: ids,
+    };
     let tracee = Tracee::spawn(&image, |_| {}, &FILTER, Rc::new(SharedPage::new()?))?;
     let stop = tracee.run(0);
     tracee.kill_process();
@@ -72,7 +76,19 @@ impl Linux {
     /// # Panics
     /// Outside of a program of a simulated machine.
     pub fn boot(observer: Observer, mapped: MappedFiles) -> Result<Self, StartError> {
-        Ok(Self(Kernel::boot(Node::current(), observer, mapped)?))
+        Ok(Self(Kernel::boot(Node::current(), observer, mapped, None)?))
+    }
+
+    /// Like [`boot`](Self::boot), with the files of an image.
+    ///
+    /// # Errors
+    /// If the host has no memory or descriptors left.
+    pub fn boot_container(
+        observer: Observer,
+        mapped: MappedFiles,
+        container: Container,
+    ) -> Result<Self, StartError> {
+        Ok(Self(Kernel::boot(Node::current(), observer, mapped, Some(container))?))
     }
 
     fn caller(&self) -> Caller<'_> {
@@ -113,7 +129,33 @@ impl Linux {
 
     /// Gives machines further names. The first of each is its host name, and several machines may share a name.
     pub fn name_machines(&self, names: BTreeMap<Address, Vec<String>>) {
-        self.0.files.base.host_names.set(names);
+        self.0.hosts.names.replace(names);
+    }
+
+    /// Lets guests see machines at other IPv4 addresses. No two machines may have the same.
+    pub fn address_machines(&self, addresses: BTreeMap<Address, IpAddr>) {
+        self.0.hosts.addresses.replace(addresses);
+    }
+
+    /// Whether a restart empties the folder of an absolute path.
+    pub fn is_in_memory(&self, path: &Path) -> bool {
+        self.0.files.is_in_memory(path)
+    }
+
+    /// The names in a folder, in order. A missing folder has none.
+    pub fn names_in(&self, folder: &Path) -> Vec<String> {
+        let entries = self.find(folder).and_then(|folder| self.caller().list(&folder)).unwrap_or_default();
+        entries.into_keys().filter_map(|name| name.into_string().ok()).collect()
+    }
+
+    /// Whether a regular file is executable. `None` if the path leads to none.
+    pub fn is_executable(&self, path: &Path) -> Option<bool> {
+        let file = self.find(path).ok().filter(|entry| entry.inode.format == libc::S_IFREG)?;
+        Some(file.inode.is_program())
+    }
+
+    fn find(&self, path: &Path) -> nix::Result<Rc<Entry>> {
+        self.caller().resolve(&self.caller().working_folder(), path.as_os_str(), true)
     }
 
     /// Lets guests read a file or folder of the host that their own `/tmp` or `/data` would hide.
@@ -136,7 +178,8 @@ impl Linux {
         self.0.mappings.collect_stores();
     }
 
-    /// Creates a file and its folders. A relative path lies in `/data`. A file that begins with `#!` is executable.
+    /// Creates a file and its folders. A relative path lies in the working folder. A file that
+    /// begins with `#!` is executable.
     ///
     /// # Errors
     /// If guests could not write there, or the disk fails.
@@ -148,8 +191,9 @@ impl Linux {
             // An existing folder is fine, and any other failure shows when the file is opened.
             let _ = at.and_then(|at| caller.create(&at, FileKind::Folder, 0o777));
         }
-        // Some programs refuse a key that others may read.
-        let mode = if content.starts_with(b"#!") { 0o700 } else { 0o600 };
+        // Some programs refuse a key that others may read. But in a container, root writes for any user.
+        let mode = if content.starts_with(b"#!") { 0o755 } else { 0o644 };
+        let mode = if self.0.container.is_some() { mode } else { mode & 0o700 };
         let flags = libc::O_WRONLY | libc::O_CREAT | libc::O_TRUNC;
         let file = caller.open(caller.entry_to_open(&start, path.as_ref(), flags, mode)?, flags).await?;
         if !file.is_regular() {
@@ -183,15 +227,24 @@ impl Linux {
         Ok(self.0.files.disk.sync_all().await?)
     }
 
-    /// Starts a command in `/data`. Its program may be one of the host, or one that a guest has written.
+    /// Starts a command in `/data`, or in its container's working folder. Its program may also be one that a guest has written.
     ///
     /// # Errors
     /// If the program is missing, or the host does not let us trace it.
     pub fn spawn(&self, command: &Command) -> Result<Child, StartError> {
         let kernel = &self.0;
-        let (path, executable) = self.load(command)?;
+        let Launch { executable, environment } = self.caller().launch(command)?;
+        let equip = |real: &mut std::process::Command| {
+            real.args(&command.arguments).envs(environment);
+            if command.has_terminal {
+                real.envs(PLAIN_TERMINAL);
+            }
+            real.envs(&command.environment);
+        };
         let random = kernel.random.fork();
-        let tracee = self.start_process(command, &path, &executable.image(random.bytes()))?;
+        let tracee =
+            Tracee::spawn(&executable.image(random.bytes()), equip, &FILTER, Rc::clone(&kernel.page))?;
+        kernel.trap_cpuid(&tracee, 0..u64::MAX);
         let pipes = [(); 3].map(|()| Pipe::new(kernel.next_inode(), &kernel.changes));
         pipes[1].is_terminal.set(command.has_terminal);
         let mut descriptors = DescriptorTable::default();
@@ -201,7 +254,7 @@ impl Linux {
             descriptors.set(number, Description::new(kernel, object, access), false);
         }
         let id = kernel.next_id();
-        let state = Inheritance::new(id, descriptors, kernel.files.data(), Rc::clone(&executable.entry));
+        let state = Inheritance::new(id, descriptors, self.caller().working_folder(), &executable);
         let process = Rc::new(Process::new(id, kernel.now(), state));
         Thread::start(kernel, id, Rc::clone(&process), Rc::new(tracee), random).set_name(executable.name());
         Ok(Child {
@@ -211,62 +264,6 @@ impl Linux {
             process,
             changes: kernel.changes.clone(),
         })
-    }
-
-    /// The program of a command, with its path as guests see it.
-    fn load(&self, command: &Command) -> Result<(PathBuf, Executable), StartError> {
-        let caller = self.caller();
-        let candidates = match self.locate_on_host(command) {
-            Some(path) => vec![path],
-            None if command.program.contains('/') => vec![Path::new(DATA).join(&command.program)],
-            None => env::split_paths(PATH).map(|folder| folder.join(&command.program)).collect(),
-        };
-        let find = |path: PathBuf| {
-            Some((caller.resolve(&caller.working_folder(), path.as_os_str(), true).ok()?, path))
-        };
-        let missing = || StartError::NoProgram(command.program.clone());
-        let (entry, path) = candidates.into_iter().find_map(find).ok_or_else(missing)?;
-        let executable = caller.executable(entry, path.as_os_str()).map_err(io::Error::from)?;
-        Ok((path, executable))
-    }
-
-    fn locate_on_host(&self, command: &Command) -> Option<PathBuf> {
-        let base = &self.0.files.base;
-        let real =
-            base.project.get().map_or_else(|| (&command.program).into(), |it| it.host_path(&command.program));
-        let found = Command::new(real.to_string_lossy(), [""; 0]).locate_on(&base.host()).ok()?;
-        self.reveal(&found);
-        (self.0.observer)(Observation::HostPath(&found));
-        let is_disguised = real != Path::new(&command.program);
-        Some(if is_disguised { command.program.clone().into() } else { base.disguise(&found) })
-    }
-
-    fn start_process(&self, command: &Command, path: &Path, image: &Image<'_>) -> io::Result<Tracee> {
-        let kernel = &self.0;
-        let folder = path.parent().expect("a located program has an absolute path");
-        let equip = |real: &mut std::process::Command| {
-            real.args(&command.arguments).env("PATH", self.search_path(command, folder)).envs(ENVIRONMENT);
-            if command.has_terminal {
-                real.envs(PLAIN_TERMINAL);
-            }
-            real.envs(&command.environment);
-        };
-        let tracee = Tracee::spawn(image, equip, &FILTER, Rc::clone(&kernel.page))?;
-        kernel.trap_cpuid(&tracee, 0..u64::MAX);
-        Ok(tracee)
-    }
-
-    /// The `PATH` of a command whose program lies in `own`.
-    fn search_path(&self, command: &Command, own: &Path) -> String {
-        let mut folders = Vec::new();
-        for folder in &command.path_folders {
-            self.reveal(folder);
-            folders.push(self.0.files.base.disguise(folder).display().to_string());
-        }
-        // A shell lies beside the system's Python, which must not hide that of a virtual environment.
-        let place = if Command::is_system_folder(own) { folders.len() } else { 0 };
-        folders.insert(place, own.display().to_string());
-        format!("{}:{PATH}", folders.join(":"))
     }
 
     /// A command's first process, and the others of its group.

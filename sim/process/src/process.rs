@@ -12,6 +12,7 @@ use crate::aio::AioContext;
 use crate::code::AddressSpace;
 use crate::credentials::Credentials;
 use crate::descriptor::DescriptorTable;
+use crate::executable::Executable;
 use crate::files::Entry;
 use crate::mappings::StoreTraps;
 use crate::resources::ResourceLimits;
@@ -99,16 +100,16 @@ impl Inheritance {
         id: i32,
         descriptors: DescriptorTable,
         directory: Rc<Entry>,
-        program: Rc<Entry>,
+        executable: &Executable,
     ) -> Self {
         Self {
             descriptors,
             directory,
-            program,
+            program: Rc::clone(&executable.entry),
             group: id,
             session: id,
             umask: UMASK,
-            credentials: Credentials::OF_USER,
+            credentials: executable.credentials.clone(),
             actions: BTreeMap::new(),
             limits: ResourceLimits::default(),
             options: BTreeMap::new(),

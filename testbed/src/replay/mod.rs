@@ -2,6 +2,8 @@
 
 mod bundles;
 mod folder;
+#[cfg(feature = "images")]
+mod images;
 
 use std::path::Path;
 

@@ -109,7 +109,11 @@ impl NodeOverrides {
 impl File {
     /// The place of the first key that makes the nodes run commands.
     pub(super) fn first_command(&self) -> Option<&Span> {
-        let of_service = self.services.0.first().map(|(_, service)| &service.command.span);
+        let of_service = self
+            .services
+            .0
+            .first()
+            .map(|(name, service)| service.command.as_ref().map_or(&name.span, |it| &it.span));
         let of_cluster = self.cluster.command.as_ref().map(|command| &command.span);
         of_cluster.or(of_service).or(self.test.as_ref().map(|test| &test.span))
     }
@@ -164,7 +168,7 @@ pub(super) fn spec(file: &File, sources: &SourceTexts, problems: &mut ProblemLis
 }
 
 /// A replay must find the folder from any other, and as JSON holds only text, the path is made lossless first.
-fn folder_of(file: &str) -> PathBuf {
+pub(super) fn folder_of(file: &str) -> PathBuf {
     let path = std::path::absolute(Path::new(file)).unwrap_or_default();
     let folder = path.parent().unwrap_or(&path);
     // The folder of a built-in scenario does not exist.
@@ -205,8 +209,10 @@ impl TemplateReader<'_> {
             self.cluster(cluster, spec, shared.clone());
             nodes = cluster.nodes.value.max();
         }
-        spec.test =
-            file.test.as_ref().map(|test| self.test(test, NodeId(nodes.saturating_add(1)), &shared, here));
+        spec.test = file.test.as_ref().map(|test| {
+            self.test(test, NodeId(nodes.saturating_add(1)), &shared, here, spec.has_templates())
+        });
+        spec.setup_within = file.setup_within.filter(|limit| !limit.is_zero());
     }
 
     fn cluster(&mut self, cluster: &Cluster, spec: &mut CommandSpec, shared: NodeCommands) {

@@ -189,6 +189,13 @@ impl<'a, 'i> TableFields<'a, 'i> {
         }
     }
 
+    /// Decodes some of the keys as a table of their own.
+    pub(super) fn part<T: Decode>(&self, keys: &[&str], problems: &mut ProblemList) -> Option<T> {
+        let wanted = self.table.iter().filter(|(key, _)| keys.contains(&key.get_ref().as_ref()));
+        let table = wanted.map(|(key, value)| (key.clone(), value.clone())).collect();
+        T::decode(&Spanned::new(self.span.clone(), DeValue::Table(table)), problems)
+    }
+
     /// The node for `key`, or `default` with the table's span.
     fn given(&self, key: &str, default: Option<&'static str>) -> Option<Cow<'a, TomlValue<'i>>> {
         let default = || default.map(|text| set::respan(set::default(text), &|_| self.span.clone()));

@@ -1,6 +1,7 @@
 //! Scenario errors, with their locations and suggested fixes.
 //!
-//! A scenario is read from several texts: its file and each `--set`. Byte positions run through all of them in
+//! A scenario is read from several texts: its file, each `--set`, and a Compose file.
+//! Byte positions run through all of them in
 //! sequence, so a span also identifies its text.
 
 use std::fmt;
@@ -124,6 +125,11 @@ impl SourceTexts {
     /// The file's name.
     pub(super) fn file(&self) -> &str {
         &self.texts[0].0
+    }
+
+    /// The file's content.
+    pub(super) fn text(&self) -> &str {
+        &self.texts[0].1
     }
 
     /// Whether a span lies in a `--set`.

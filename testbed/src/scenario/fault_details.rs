@@ -197,7 +197,9 @@ impl Resolver<'_> {
     fn check_reach(&mut self, target: Endpoint, span: &Span, kind: Kind, details: &FaultDetails) {
         let Some((node, commands)) = target.node().and_then(Target::node).zip(self.commands) else { return };
         let name = commands.node_names().of(node);
-        let is_spared = commands.replica(node).is_some_and(|(service, _)| service.is_spared);
+        let is_spared = commands.replica(node).is_some_and(|(service, _)| {
+            service.is_spared || service.spared_part.is_some_and(|part| part.covers(kind))
+        });
         if details.among.as_ref().is_some_and(|among| !among.contains(&node)) {
             self.refuse(
                 span,

@@ -24,6 +24,7 @@ mod check;
 mod commands;
 mod comparison;
 mod condition;
+mod containers;
 mod decode;
 mod diagnostic;
 pub(crate) mod fault;
@@ -31,6 +32,7 @@ pub(crate) mod fault_details;
 mod fault_targets;
 pub(crate) mod geography;
 mod hardware;
+mod imports;
 mod known;
 pub(crate) mod latency;
 pub(crate) mod maelstrom;
@@ -61,6 +63,7 @@ use checker::formats::text;
 use contract::Seed;
 use run::spec::{CommandSpec, FaultDetails};
 use serde::{Deserialize, Serialize};
+use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
 use decode::Decode;
@@ -77,6 +80,7 @@ pub use comparison::ComparisonPlan;
 pub(crate) use decode::WithSpan;
 pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
 pub use fault::keys;
+pub use imports::is_compose;
 pub use known::KnownFinding;
 pub use names::profiles;
 pub use reference::reference;
@@ -97,6 +101,7 @@ pub struct Scenario {
     pub(crate) swarm: Option<SwarmSpec>,
     pub(crate) fault_details: BTreeMap<String, FaultDetails>,
     known: Vec<KnownFinding>,
+    import_warnings: Vec<(String, &'static str)>,
 }
 
 /// The inputs of a scenario, sufficient to parse it again.
@@ -104,7 +109,7 @@ pub struct Scenario {
 pub struct Source {
     /// The file's name, as it was given.
     pub file: String,
-    /// The file's content.
+    /// The file's content. With images or a Compose file, it is the whole scenario that results, which needs neither.
     pub text: String,
     /// The overrides, `path=value` each, in order.
     pub set: Vec<String>,
@@ -145,6 +150,9 @@ impl Scenario {
     /// # Errors
     /// If any scenario in it is invalid.
     pub fn parse_all(file: &str, text: &str, set: &[String]) -> Result<Vec<Self>, ScenarioError> {
+        if imports::is_compose(file) {
+            return Ok(vec![Self::parse(file, text, set)?]);
+        }
         refuse_deep_nesting(file, text)?;
         let (root, _) = DeTable::parse_recoverable(text);
         // Discard errors about row names here. Parsing each row below reports them.
@@ -174,13 +182,13 @@ impl Scenario {
         set: &[String],
         row: Option<&str>,
     ) -> Result<Self, ScenarioError> {
-        refuse_deep_nesting(file, text)?;
         let mut sources = SourceTexts::new(file, text);
         let mut problems = ProblemList::default();
-        let (mut root, errors) = DeTable::parse_recoverable(text);
-        for error in errors {
-            problems.add::<()>(error.span().unwrap_or(0..0), error.message());
-        }
+        let mut root = if imports::is_compose(file) {
+            Spanned::new(0..0, DeTable::new())
+        } else {
+            parse_toml(file, text, &mut problems)?
+        };
         let row_names = rows::names(root.get_ref(), &mut problems);
         match row {
             Some(row) => rows::apply(root.get_mut(), row, &mut problems),
@@ -199,7 +207,21 @@ impl Scenario {
             // Stop here: after a syntax error the TOML tree is unreliable, so field checks would mislead.
             return Err(problems.into_error(&sources));
         }
-        let later_versions = take_program(root.get_mut(), text.len(), &mut problems);
+        let imported = imports::resolve(root.get_mut(), &mut sources, &mut problems);
+        let text = imported.text.unwrap_or_else(|| text.to_owned());
+        let source = Source { file: file.to_owned(), text, set: set.to_vec(), row: row.map(str::to_owned) };
+        let scenario = Self::decode(source, root, sources, problems)?;
+        Ok(Self { import_warnings: imported.warnings, ..scenario })
+    }
+
+    /// Checks a tree that has its row, its overrides and its imports.
+    fn decode(
+        source: Source,
+        mut root: Spanned<DeTable<'_>>,
+        sources: SourceTexts,
+        mut problems: ProblemList,
+    ) -> Result<Self, ScenarioError> {
+        let later_versions = take_program(root.get_mut(), sources.text().len(), &mut problems);
         if !problems.is_empty() {
             // Stop here: it is unclear which protocol or program the scenario runs, and the remaining checks depend on
             // that.
@@ -216,7 +238,7 @@ impl Scenario {
         problems.programs = has_command
             || name.is_some_and(|name| registry::by_name(name).is_none_or(registry::Protocol::is_program));
         maxima::check(root.get_mut(), &mut problems);
-        let root = toml::Spanned::new(0..0, DeValue::Table(root.into_inner()));
+        let root = Spanned::new(0..0, DeValue::Table(root.into_inner()));
         let Some(mut decoded) = File::decode(&root, &mut problems) else {
             return Err(problems.into_error(&sources));
         };
@@ -224,6 +246,7 @@ impl Scenario {
         if has_command {
             decoded.cluster.protocol = ValidatedName::COMMANDS;
         }
+        decoded.imports.refuse_unused(&mut problems);
         services::arrange(&mut decoded.services, &mut problems);
         let commands = commands::spec(&decoded, &sources, &mut problems);
         if let Some(commands) = &commands {
@@ -233,7 +256,7 @@ impl Scenario {
         let resolved = fault_details::resolve(&mut decoded, commands.as_ref(), &mut problems);
         let (faults, swarm) = check::check(&decoded, commands.as_ref(), resolved.operators, &mut problems);
         let names = commands.as_ref().map(CommandSpec::node_names).unwrap_or_default();
-        let known = known::read(&decoded, row, &names, &mut problems);
+        let known = known::read(&decoded, source.row.as_deref(), &names, &mut problems);
         if let Some(options) = root.get("cluster").and_then(|cluster| cluster.get_ref().get("options"))
             && decoded.cluster.options.is_fixed()
             && !has_command
@@ -243,8 +266,6 @@ impl Scenario {
         if !problems.is_empty() {
             return Err(problems.into_error(&sources));
         }
-        let row = row.map(str::to_owned);
-        let source = Source { file: file.to_owned(), text: text.to_owned(), set: set.to_vec(), row };
         let scenario = Self {
             source,
             texts: Arc::new(sources),
@@ -256,6 +277,7 @@ impl Scenario {
             swarm,
             fault_details: resolved.details,
             known,
+            import_warnings: Vec::new(),
         };
         // Protocol options can be random, and only concrete values can be validated. Build the run for seed 0 to check
         // one set of values.
@@ -306,7 +328,7 @@ impl Scenario {
         let mut names = failed.chain(self.row().map(|row| &row.name)).chain([&self.file.name]);
         // Count the lines before the first name that appears in the file. A name given with `--set` is not in the file:
         // its span lies past the end, so `get` returns `None`.
-        let before = names.find_map(|name| self.source.text.get(..name.span.start));
+        let before = names.find_map(|name| self.texts.text().get(..name.span.start));
         before.unwrap_or_default().matches('\n').count() + 1
     }
 
@@ -319,6 +341,19 @@ impl Scenario {
         problems.add::<()>(span.clone(), message);
         problems.into_error(&self.texts)
     }
+}
+
+fn parse_toml<'i>(
+    file: &str,
+    text: &'i str,
+    problems: &mut ProblemList,
+) -> Result<Spanned<DeTable<'i>>, ScenarioError> {
+    refuse_deep_nesting(file, text)?;
+    let (root, errors) = DeTable::parse_recoverable(text);
+    for error in errors {
+        problems.add::<()>(error.span().unwrap_or(0..0), error.message());
+    }
+    Ok(root)
 }
 
 fn refuse_deep_nesting(file: &str, text: &str) -> Result<(), ScenarioError> {
@@ -343,6 +378,11 @@ impl Source {
     /// # Errors
     /// If the scenario is invalid in this version of Seedbed.
     pub fn parse(&self) -> Result<Scenario, ScenarioError> {
+        if self.text.starts_with(imports::HEADER) {
+            let mut problems = ProblemList::default();
+            let root = parse_toml(&self.file, &self.text, &mut problems)?;
+            return Scenario::decode(self.clone(), root, SourceTexts::new(&self.file, &self.text), problems);
+        }
         Scenario::parse_row(&self.file, &self.text, &self.set, self.row.as_deref())
     }
 }
@@ -364,13 +404,13 @@ pub(crate) fn numbered<'a>(of: impl Iterator<Item = (Option<&'a str>, &'a str)>)
 /// Moves the first version of `cluster.program` to `cluster.protocol`, and returns the later versions. If both keys are
 /// given, the one from `--set` wins. Its span lies beyond the first `file` bytes.
 fn take_program(root: &mut DeTable<'_>, file: usize, problems: &mut ProblemList) -> Vec<String> {
-    let Some(DeValue::Table(cluster)) = root.get_mut("cluster").map(toml::Spanned::get_mut) else {
+    let Some(DeValue::Table(cluster)) = root.get_mut("cluster").map(Spanned::get_mut) else {
         return Vec::new();
     };
     let Some((key, program)) = cluster.remove_entry("program") else { return Vec::new() };
     let Some((program, later_versions)) = split_versions(program, problems) else { return Vec::new() };
     let span = program.span();
-    let other = cluster.get("protocol").map(toml::Spanned::span);
+    let other = cluster.get("protocol").map(Spanned::span);
     match other {
         Some(other) if other.start >= file && span.start < file => return Vec::new(),
         Some(other) if span.start < file => {
@@ -379,17 +419,17 @@ fn take_program(root: &mut DeTable<'_>, file: usize, problems: &mut ProblemList)
         }
         _ => {}
     }
-    cluster.insert(toml::Spanned::new(key.span(), "protocol".into()), program);
+    cluster.insert(Spanned::new(key.span(), "protocol".into()), program);
     later_versions
 }
 
 /// Splits a list of program versions into the first one and the names of the others.
 fn split_versions<'i>(
-    program: toml::Spanned<DeValue<'i>>,
+    program: Spanned<DeValue<'i>>,
     problems: &mut ProblemList,
-) -> Option<(toml::Spanned<DeValue<'i>>, Vec<String>)> {
+) -> Option<(Spanned<DeValue<'i>>, Vec<String>)> {
     let DeValue::Array(versions) = program.get_ref() else { return Some((program, Vec::new())) };
-    let name = |version: &toml::Spanned<DeValue<'_>>| {
+    let name = |version: &Spanned<DeValue<'_>>| {
         let name = version.get_ref().as_str().unwrap_or_default();
         if registry::is_program(name) {
             return Some(name.to_owned());
@@ -404,7 +444,7 @@ fn split_versions<'i>(
         return problems.add(program.span(), "the list of programs is empty");
     }
     let first = names.remove(0);
-    Some((toml::Spanned::new(program.span(), DeValue::String(first.into())), names))
+    Some((Spanned::new(program.span(), DeValue::String(first.into())), names))
 }
 
 /// The JSON schema of scenario files, for editors.

@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use contract::NodeId;
 use run::commands::check_test_folder;
-use run::spec::{NodeCommands, TestSpec};
+use run::spec::{NodeCommands, ServiceSpec, TestSpec};
 
 use super::commands::NodeOverrides;
+use super::containers::Container;
 use super::decode::{OneOrMany, TextTable, WithSpan, section};
 use super::names::{Models, ValidatedName};
 use super::templates::TemplateReader;
@@ -47,6 +48,9 @@ section! {
         "files" files: TextTable<Text> = "{}",
         /// Whether faults strike only the network of its machine.
         "spared" is_spared: bool = "true",
+        /// The only template of the services' images that runs. By default each run draws one.
+        "template" template: Option<Text>,
+        ..container: Container
     }
 }
 
@@ -58,6 +62,7 @@ impl TemplateReader<'_> {
         node: NodeId,
         shared: &NodeCommands,
         here: Option<&Path>,
+        has_templates: bool,
     ) -> TestSpec {
         let mut spec = TestSpec::default();
         spec.node = node;
@@ -65,7 +70,7 @@ impl TemplateReader<'_> {
         spec.run = self.optional_commands(given.run.as_ref());
         spec.finally = self.optional_commands(given.finally.as_ref());
         spec.folder = given.folder.as_ref().map(|folder| folder.value.clone());
-        let usual_copies = if given.folder.is_some() { DRIVERS } else { 1 };
+        let usual_copies = if given.folder.is_some() || has_templates { DRIVERS } else { 1 };
         spec.copies = given.copies.as_ref().map_or(usual_copies, |copies| copies.value);
         spec.repeats = given.repeats.value;
         spec.pause = given.pause.value;
@@ -75,8 +80,16 @@ impl TemplateReader<'_> {
         spec.environment = machine.environment;
         spec.files = machine.files;
         spec.is_spared = given.is_spared;
+        spec.container = self.container(&given.container);
+        spec.template = given.template.as_ref().map(|name| name.value.clone());
 
-        if spec.commands().next().is_none() && spec.folder.is_none() {
+        if has_templates && (spec.folder.is_some() || !spec.run.is_empty()) {
+            self.refuse(span, "a service has templates, too", "leave out `run` and `folder`, or `templates`");
+        }
+        if let Some(name) = given.template.as_ref().filter(|_| !has_templates) {
+            self.refuse(&name.span, "no service has templates", "leave it out");
+        }
+        if spec.commands().next().is_none() && spec.folder.is_none() && !has_templates {
             self.refuse(span, "the test has no command", "give `first`, `run`, `finally` or a `folder`");
         }
         if let Some(copies) = given.copies.as_ref().filter(|copies| !(1..=COPIES_MAX).contains(&copies.value))
@@ -100,6 +113,9 @@ impl TemplateReader<'_> {
         if let Some(folder) = &given.folder {
             if !spec.run.is_empty() {
                 self.refuse(&folder.span, "the test has `run`, too", "leave one of them out");
+            } else if spec.container.is_some() {
+                let help = format!("make it a volume of a service, at {}/NAME", ServiceSpec::TEMPLATES);
+                self.refuse(&folder.span, "an image does not see the scenario's folder", help);
             } else if let Some(Err(why)) = here.map(|here| check_test_folder(&here.join(&folder.value))) {
                 self.refuse(&folder.span, why, "the path starts at the scenario's folder");
             }

@@ -41,6 +41,9 @@ section! {
         "cluster" cluster: Cluster = "{}",
         /// Named services, each with its own command. They replace `cluster.command`.
         "service" services: TextTable<Service> = "{}",
+        /// How long the load waits for Antithesis's `setup_complete`. By default 5min for a harness, and else 0s.
+        #[schemars(with = "Option<String>")]
+        "setup-within" setup_within: Option<Duration>,
         /// Your own test of the services or the cluster.
         "test" test: Option<WithSpan<Test>>,
         /// Commands of the operator, by their names. Faults and swarms run them.
@@ -83,6 +86,7 @@ section! {
         "compare" compare: Compare = "{}",
         /// Named variants of the scenario. Each overrides some fields and runs as a separate scenario.
         "row" rows: Vec<Row> = "[]",
+        ..imports: super::imports::Imports
     }
 
     /// The comparison that `seedbed compare` makes without flags.

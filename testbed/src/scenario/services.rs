@@ -1,12 +1,15 @@
 //! The tables `[service.NAME]`: their keys, their checks, and the specs that they give.
 
+use std::collections::BTreeSet;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use run::commands::Template;
-use run::spec::{ExitPolicy, NodeCommands, Probe, ServiceSpec, SignalName, TestSpec};
+use run::spec::{ExitPolicy, HookSpec, NodeCommands, Probe, ServiceSpec, SignalName, SparedPart, TestSpec};
 
 use super::commands::NodeOverrides;
-use super::decode::{OneOrMany, TextTable, WithSpan, section};
+use super::containers::Container;
+use super::decode::{Decode, OneOrMany, TextTable, TomlValue, WithSpan, mismatch, section};
 use super::diagnostic::{ProblemList, suggest};
 use super::names::{RestartPolicies, Signals, ValidatedName};
 use super::target::Endpoint;
@@ -16,14 +19,18 @@ type Text = WithSpan<String>;
 
 /// A label of a host name has at most 63 characters (RFC 1035, section 2.3.4), and a replica's number takes some.
 const NAME_BYTES_MAX: usize = 58;
+/// `HOST_NAME_MAX` of gethostname(2).
+const HOST_NAME_BYTES_MAX: usize = 64;
 /// The limit of `cluster.nodes`, less the test's machine.
 const REPLICAS_MAX: u32 = 999;
 
 section! {
     /// A service. Its name resolves to its replicas, which are `NAME-1`, `NAME-2` and so on.
     Service {
-        /// The process of each replica. No shell reads it. A list gives its versions.
-        "command" command: WithSpan<OneOrMany>,
+        /// The process of each replica. No shell reads it. A list gives its versions. With an image, it is optional and follows the entry point.
+        "command" command: Option<WithSpan<OneOrMany>>,
+        /// Replaces the entry point and the command of the image.
+        "entrypoint" entrypoint: Option<Text>,
         /// Number of replicas.
         "replicas" replicas: WithSpan<u16> = "1",
         /// Commands that run once on each replica, on the empty disk.
@@ -40,8 +47,20 @@ section! {
         "replica" replica: TextTable<NodeOverrides> = "{}",
         /// Services that must be ready before this one first starts.
         "after" after: Option<OneOrMany>,
+        /// Services that must have started before this one first starts.
+        "after-start" after_start: Option<OneOrMany>,
+        /// Commands that run in order after each start of a replica's machine.
+        "post-start" post_start: Vec<Hook> = "[]",
+        /// The host name of its replicas. By default each has its own.
+        "hostname" hostname: Option<Text>,
+        /// Further names that resolve to its replicas.
+        "aliases" aliases: Option<OneOrMany>,
+        /// The IPv4 address of its only replica.
+        "address" address: Option<Text>,
         /// When a replica is ready. By default when its process has stayed up for 100ms.
         "ready" ready: Option<WithSpan<Readiness>>,
+        /// With `false`, the health check of its image is not the default of `ready`.
+        "health-check" has_health_check: Option<WithSpan<bool>>,
         /// Commands that run on the first replica, when all replicas are ready for the first time.
         "once" once: Option<OneOrMany>,
         /// A further condition on each replica, which is tested after `once`.
@@ -58,10 +77,21 @@ section! {
         /// Time from that signal until the process is killed.
         #[schemars(with = "String")]
         "stop-timeout" stop_timeout: Duration = "10s",
-        /// Whether no fault targets it.
-        "spared" is_spared: bool = "false",
+        /// Whether no fault targets it. `machine` leaves only the faults of its network, and `network` all others.
+        "spared" spared: Spared = "false",
         /// Whether its replicas hold the same data. Faults may then destroy that of a minority.
         "replicated" is_replicated: bool = "false",
+        /// Whether the test runs its commands in /opt/antithesis/test/v1. By default if its image has that folder.
+        "templates" has_templates: Option<WithSpan<bool>>,
+        ..container: Container
+    }
+
+    /// A command that must succeed.
+    Hook {
+        /// The command.
+        "command" command: Text,
+        /// Its user in the image. By default the service's.
+        "user" user: Option<Text>,
     }
 
     /// Conditions on a replica. All must hold.
@@ -79,17 +109,54 @@ section! {
     }
 }
 
+/// The faults that leave a service alone.
+#[derive(Clone, Copy, Debug, schemars::JsonSchema)]
+#[schemars(untagged)]
+pub(crate) enum Spared {
+    Whole(bool),
+    Part(#[schemars(with = "String", regex(pattern = "^(machine|network)$"))] SparedPart),
+}
+
+impl Decode for Spared {
+    fn decode(node: &TomlValue<'_>, problems: &mut ProblemList) -> Option<Self> {
+        match (node.get_ref().as_bool(), node.get_ref().as_str()) {
+            (Some(is_spared), _) => Some(Self::Whole(is_spared)),
+            (_, Some("machine")) => Some(Self::Part(SparedPart::Machine)),
+            (_, Some("network")) => Some(Self::Part(SparedPart::Network)),
+            _ => mismatch(node, "true, false, \"machine\" or \"network\"", problems),
+        }
+    }
+}
+
 /// Orders the services as their file does, and reports the mistakes that concern several.
 pub(super) fn arrange(services: &mut TextTable<Service>, problems: &mut ProblemList) {
     services.0.sort_by_key(|(name, _)| name.span.start);
+    let names = Vec::from_iter(services.0.iter().map(|(name, _)| name.value.as_str()));
+    let mut addresses = BTreeSet::new();
     let mut total = 0;
     for (name, service) in &services.0 {
-        if let Some(why) = refuse_name(&name.value, services) {
+        if let Some(why) = refuse_name(&name.value, &names) {
             let message = format!("`{}` cannot name a service: {why}", name.value);
             problems.add_with_help::<()>(
                 name.span.clone(),
                 message,
                 "choose a name such as `db` or `web-api`",
+            );
+        }
+        if service.command.is_none() {
+            problems.add_with_help::<()>(
+                name.span.clone(),
+                "`command` is missing",
+                "give a `command` or an `image`",
+            );
+        }
+        if let Some(address) = &service.address
+            && (!addresses.insert(&address.value) || service.replicas.value > 1)
+        {
+            problems.add_with_help::<()>(
+                address.span.clone(),
+                "several machines would have this address",
+                "leave it out, or give each a service and an address",
             );
         }
         total += u32::from(service.replicas.value);
@@ -101,12 +168,12 @@ pub(super) fn arrange(services: &mut TextTable<Service>, problems: &mut ProblemL
     check_order(services, problems);
 }
 
-fn refuse_name(name: &str, services: &TextTable<Service>) -> Option<&'static str> {
+pub(super) fn refuse_name(name: &str, services: &[&str]) -> Option<&'static str> {
     let is_letter =
         |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit() || "-_".contains(letter);
-    let is_replica = name.rsplit_once('-').is_some_and(|(start, number)| {
-        number.parse::<u16>().is_ok() && services.0.iter().any(|(other, _)| other.value == start)
-    });
+    let is_replica = name
+        .rsplit_once('-')
+        .is_some_and(|(start, number)| number.parse::<u16>().is_ok() && services.contains(&start));
     if !name.starts_with(|letter: char| letter.is_ascii_lowercase()) || !name.chars().all(is_letter) {
         Some("a host name starts with a small letter, and goes on with those, digits, `-` and `_`")
     } else if name.len() > NAME_BYTES_MAX {
@@ -121,7 +188,10 @@ fn refuse_name(name: &str, services: &TextTable<Service>) -> Option<&'static str
 /// Reports each entry of `after` that names no service, and the first that closes a cycle.
 fn check_order(services: &TextTable<Service>, problems: &mut ProblemList) {
     let names = Vec::from_iter(services.0.iter().map(|(name, _)| name.value.as_str()));
-    let after = |index: usize| services.0[index].1.after.iter().flat_map(|list| &list.0);
+    let after = |index: usize| {
+        let Service { after, after_start, .. } = &services.0[index].1;
+        after.iter().chain(after_start).flat_map(|list| &list.0)
+    };
     let place = |name: &Text| names.iter().position(|known| *known == name.value);
     let mut waiting = Vec::from_iter(0..names.len());
     for unknown in waiting.iter().flat_map(|index| after(*index)).filter(|name| place(name).is_none()) {
@@ -155,7 +225,7 @@ impl TemplateReader<'_> {
     /// Converts a service. `shared` has the variables of all services.
     pub(super) fn service(&mut self, name: &str, given: &Service, shared: &NodeCommands) -> ServiceSpec {
         let Service { command, setup, beside, first_flags, environment, files, .. } = given.clone();
-        let usual = NodeOverrides { command: Some(command), setup, beside, first_flags, environment, files };
+        let usual = NodeOverrides { command, setup, beside, first_flags, environment, files };
         let mut spec = ServiceSpec::default();
         spec.name = name.to_owned();
         spec.replicas = given.replicas.value;
@@ -185,9 +255,54 @@ impl TemplateReader<'_> {
         spec.stop_signal = signal.expect("the signal was validated during decoding").1;
         spec.stop_timeout = given.stop_timeout;
         // A reboot would run a job again.
-        spec.is_spared = given.is_spared || is_job;
+        spec.is_spared = is_job;
+        match given.spared {
+            Spared::Whole(is_spared) => spec.is_spared |= is_spared,
+            Spared::Part(part) => spec.spared_part = Some(part),
+        }
         spec.is_replicated = given.is_replicated;
+        spec.after_start =
+            given.after_start.iter().flat_map(|list| &list.0).map(|name| name.value.clone()).collect();
+        spec.post_start = given.post_start.iter().map(|hook| self.hook(hook)).collect();
+        spec.hostname = given.hostname.as_ref().map(|name| self.host_name(name));
+        spec.aliases =
+            given.aliases.iter().flat_map(|list| &list.0).map(|name| self.host_name(name)).collect();
+        spec.address = given.address.as_ref().and_then(|address| self.address(address));
+        spec.has_templates = given.has_templates.as_ref().is_some_and(|it| it.value);
+        spec.container = self.container(&given.container);
+        if spec.container.is_none() {
+            let users = given.post_start.iter().flat_map(|hook| &hook.user);
+            let texts = given.entrypoint.iter().chain(users).map(|it| &it.span);
+            let flags = given.has_templates.iter().chain(&given.has_health_check).map(|it| &it.span);
+            self.refuse_without_image(texts.chain(flags).next());
+        }
         spec
+    }
+
+    fn hook(&mut self, given: &Hook) -> HookSpec {
+        let mut hook = HookSpec::default();
+        hook.command = self.command(&given.command);
+        hook.user = given.user.as_ref().map(|user| user.value.clone());
+        hook
+    }
+
+    fn host_name(&mut self, given: &Text) -> String {
+        let is_letter = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
+        if !(1..=HOST_NAME_BYTES_MAX).contains(&given.value.len()) || !given.value.chars().all(is_letter) {
+            let help = format!("give up to {HOST_NAME_BYTES_MAX} letters, digits, `-`, `_` and `.`");
+            self.refuse(&given.span, format!("`{}` is no host name", given.value), help);
+        }
+        given.value.clone()
+    }
+
+    fn address(&mut self, given: &Text) -> Option<Ipv4Addr> {
+        let is_special =
+            |ip: &Ipv4Addr| ip.is_loopback() || ip.is_unspecified() || ip.is_multicast() || ip.is_broadcast();
+        let address = given.value.parse().ok().filter(|ip| !is_special(ip));
+        if address.is_none() {
+            self.refuse(&given.span, "no machine can have this address", "give one such as 10.20.0.5");
+        }
+        address
     }
 
     fn probe(&mut self, WithSpan { value: given, span }: &WithSpan<Readiness>) -> Probe {

@@ -1,5 +1,9 @@
 //! Keys that are valid, but with which a run tests less than its author thinks.
 
+use std::path::Path;
+
+use run::spec::VolumeSource;
+
 use super::Scenario;
 use super::fault::FaultTiming;
 use crate::plan::KINDS;
@@ -35,7 +39,25 @@ impl Scenario {
             )),
             _ => None,
         });
-        windows.chain(faults).chain(self.unheard_requests()).collect()
+        let own = windows.chain(faults).chain(self.unheard_requests()).chain(self.shared_volumes());
+        self.import_warnings.iter().cloned().chain(own).collect()
+    }
+
+    fn shared_volumes(&self) -> Option<(String, &'static str)> {
+        let commands = self.commands()?;
+        let name = |source| match source {
+            VolumeSource::Named(name) => Some(name),
+            VolumeSource::Host(path) => Some(
+                Path::new(".")
+                    .join(path.strip_prefix(&commands.folder).unwrap_or(&path))
+                    .display()
+                    .to_string(),
+            ),
+            _ => None,
+        };
+        let names = Vec::from_iter(commands.shared_volumes().into_iter().filter_map(name));
+        let what = format!("no fault strikes the shared volumes: {}", names.join(", "));
+        (!names.is_empty()).then_some((what, "to test a service's files, let no other mount them"))
     }
 
     /// The operator's requests among the kinds that the swarm of a command names.

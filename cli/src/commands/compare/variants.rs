@@ -34,7 +34,7 @@ pub(super) struct Experiment {
 
 impl Experiment {
     pub(super) fn of(args: &CompareArgs) -> Result<Self, Problem> {
-        let given = Self::with_overrides(args, args.changes.set.clone())?;
+        let given = Self::with_overrides(args, args.changes.overrides())?;
         let has_memory = given.cells.iter().any(|cell| cell.scenario.comparison().has_engine_memory);
         if has_memory || !given.varies_engine() {
             return Ok(given);

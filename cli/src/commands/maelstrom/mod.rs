@@ -22,7 +22,7 @@ use self::settings::Settings;
 use self::store::Store;
 use super::sweep::args::SweepArgs;
 use super::{changed, reproduce, sweep};
-use crate::args::ScenarioChanges;
+use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::limits::Limits;
 use crate::problem::{Problem, warn};

@@ -8,7 +8,8 @@ use clap::{Args, ValueEnum, ValueHint};
 use testbed::scenario::Seeds;
 use testbed::units::format_duration;
 
-use crate::args::{JOBS_MAX, LimitArgs, ScenarioChanges};
+use crate::args::{JOBS_MAX, LimitArgs};
+use crate::changes::ScenarioChanges;
 use crate::commands::changed;
 use crate::commands::shards::args::ShardCommand;
 use crate::text::myself;

@@ -3,14 +3,15 @@
 use testbed::sweep::{KnownRuns, SweepFinding};
 use testbed::view::wording::plain;
 
-use crate::args::ScenarioChanges;
+use crate::changes::ScenarioChanges;
 use crate::commands::{replay_line, reproduce};
 use crate::text::{counted, one_line};
 
 /// The command that runs the finding's lowest seed.
 pub(super) fn command(finding: &SweepFinding<'_>) -> String {
     let source = finding.scenario.source();
-    let changes = ScenarioChanges { set: source.set.clone(), bug: finding.work.bug, row: None };
+    let changes =
+        ScenarioChanges { set: source.set.clone(), bug: finding.work.bug, ..ScenarioChanges::default() };
     reproduce(source, &changes, finding.group.first)
 }
 

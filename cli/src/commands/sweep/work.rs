@@ -19,8 +19,8 @@ impl RunSelectionArgs {
         let (mut all, changes) = (Vec::new(), &self.changes);
         for path in files(&self.scenarios)? {
             match &changes.row {
-                Some(row) => all.push(scenarios::load_row(&path, &changes.set, Some(row))?),
-                None => all.extend(scenarios::load_all(&path, &changes.set)?),
+                Some(row) => all.push(scenarios::load_row(&path, &changes.overrides(), Some(row))?),
+                None => all.extend(scenarios::load_all(&path, &changes.overrides())?),
             }
         }
         let mut selection = Selection::default();

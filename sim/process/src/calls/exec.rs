@@ -92,6 +92,7 @@ impl Call<'_> {
         thread.clear_at_exit.set(0);
         let mut state = process.state.borrow_mut();
         state.program = executable.entry;
+        state.credentials = executable.credentials;
         state.actions.values_mut().for_each(|action| *action = action.after_exec());
         process.traps.take();
         process.space.take();

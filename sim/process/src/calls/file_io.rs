@@ -166,7 +166,7 @@ impl Call<'_> {
         }
         let entry = self.resolve(path, Flags::NONE)?;
         match entry.inode.format {
-            libc::S_IFREG => entry.inode.require(&self.caller().credentials(), libc::W_OK)?,
+            libc::S_IFREG => entry.require(&self.caller().credentials(), libc::W_OK)?,
             libc::S_IFDIR => return Err(Errno::EISDIR.into()),
             _ => return Err(Errno::EINVAL.into()),
         }

@@ -13,7 +13,7 @@ use super::arguments::{Array, Flags, Variadic};
 use super::memory::NO_FILE;
 use super::{Call, Patience, Reply, never_restart};
 use crate::abi::{PAGE_BYTES, Ptr, SECOND};
-use crate::credentials::USER_ID;
+use crate::credentials::Principal;
 use crate::files::host_errno;
 use crate::ipc::{IpcObject, SEMAPHORE_MAX, Segment, SemaphoreSet, SemaphoreWait};
 use crate::trace::Region;
@@ -77,7 +77,12 @@ pub(super) struct SemaphoreOperation {
 
 impl<T> From<&IpcObject<T>> for Permissions {
     fn from(object: &IpcObject<T>) -> Self {
-        Self { key: object.key.get(), ids: [USER_ID; 4], mode: object.mode.get(), unused: [0; 3] }
+        Self {
+            key: object.key.get(),
+            ids: [object.user, object.group, object.user, object.group],
+            mode: object.mode.get(),
+            unused: [0; 3],
+        }
     }
 }
 
@@ -92,6 +97,8 @@ impl Call<'_> {
             mode: Cell::new(flags.0 as u32 & 0o777),
             size,
             creator: self.thread.process.id,
+            user: self.ids(Principal::User).effective,
+            group: self.ids(Principal::Group).effective,
             created: self.kernel.wall(),
             used: Cell::new(0),
             content,

@@ -48,7 +48,7 @@ impl From<Lock> for RecordLock {
             kind: if is_exclusive { libc::F_WRLCK } else { libc::F_RDLCK } as i16,
             start: bytes.start,
             len: if bytes.end == u64::MAX { 0 } else { (bytes.end - bytes.start) as i64 },
-            holder: if let LockOwner::Process(id) = owner { id } else { -1 },
+            holder: if let LockOwner::Process(_, id) = owner { id } else { -1 },
             ..Self::zeroed()
         }
     }
@@ -63,7 +63,7 @@ impl Call<'_> {
         }
         let file = description.file().ok_or(Errno::ENOLCK)?;
         let lock = Lock {
-            owner: LockOwner::Flock(file.number),
+            owner: LockOwner::Flock(file.node, file.number),
             bytes: WHOLE_FILE,
             is_exclusive: kind == libc::LOCK_EX,
         };
@@ -83,8 +83,8 @@ impl Call<'_> {
         let given = self.tracee.load(record)?;
         let owner = match command >= libc::F_OFD_GETLK {
             true if given.holder != 0 => return Err(Errno::EINVAL.into()),
-            true => LockOwner::Description(file.number),
-            false => LockOwner::Process(self.thread.process.id),
+            true => LockOwner::Description(file.node, file.number),
+            false => LockOwner::Process(file.node, self.thread.process.id),
         };
         let kind = i32::from(given.kind);
         let lock = Lock { owner, bytes: given.bytes(file)?, is_exclusive: kind == libc::F_WRLCK };
@@ -124,8 +124,8 @@ impl Call<'_> {
                 return Ok(0);
             };
             match (lock.owner, conflict.owner) {
-                (LockOwner::Process(own), LockOwner::Process(holder))
-                    if blocks && !waits.begin(self.thread.id, own, holder) =>
+                (LockOwner::Process(here, own), LockOwner::Process(there, holder))
+                    if blocks && here == there && !waits.begin(self.thread.id, own, holder) =>
                 {
                     Err(Errno::EDEADLK)
                 }

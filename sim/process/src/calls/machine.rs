@@ -84,7 +84,7 @@ impl Call<'_> {
         let name = |text: &str| std::array::from_fn(|index| text.as_bytes().get(index).copied().unwrap_or(0));
         let names = SystemNames {
             system: name("Linux"),
-            node: name(&self.kernel.files.base.host_names.of(&self.kernel.node)),
+            node: name(&self.kernel.hosts.own_name()),
             release: name(RELEASE),
             version: name("#1"),
             machine: name("x86_64"),

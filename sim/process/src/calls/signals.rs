@@ -135,7 +135,10 @@ impl Call<'_> {
 
     /// The signal of `kill` or `tgkill`.
     pub(super) fn plain_signal(&self, number: SignalNumber, code: i32) -> Signal {
-        Signal::new(number.0, code, self.thread.process.id)
+        Signal {
+            user: self.caller().credentials().user.real,
+            ..Signal::new(number.0, code, self.thread.process.id)
+        }
     }
 
     /// The signal of sigqueue(3). A guest may not pose as the kernel or as `kill`, unless it signals itself.

@@ -124,14 +124,14 @@ impl Call<'_> {
     fn describe_interface(&self, request: Ptr<InterfaceRequest>, value: fn(&Interface) -> Vec<u8>) -> Reply {
         let asked = self.tracee.load(request)?.name;
         let name = asked.split(|byte| *byte == 0).next();
-        let interfaces = Interface::all(&self.kernel.node);
+        let interfaces = Interface::all(&self.kernel.hosts);
         let interface = interfaces.iter().find(|it| Some(it.name.as_bytes()) == name).ok_or(Errno::ENODEV)?;
         self.put(request, InterfaceRequest::new(interface, &value(interface)))
     }
 
     fn name_interface(&self, request: Ptr<InterfaceRequest>) -> Reply {
         let asked = self.tracee.load(request)?.value;
-        let interfaces = Interface::all(&self.kernel.node);
+        let interfaces = Interface::all(&self.kernel.hosts);
         let interface =
             interfaces.iter().find(|it| asked.starts_with(bytes_of(&it.index))).ok_or(Errno::ENODEV)?;
         self.put(request, InterfaceRequest::new(interface, &asked))
@@ -140,7 +140,8 @@ impl Call<'_> {
     /// Without a buffer, it tells the size that one needs.
     fn list_interfaces(&self, pointer: Ptr<InterfaceList>) -> Reply {
         let list = self.tracee.load(pointer)?;
-        let all = Interface::all(&self.kernel.node).map(|it| InterfaceRequest::new(&it, &encode(it.address)));
+        let all =
+            Interface::all(&self.kernel.hosts).map(|it| InterfaceRequest::new(&it, &encode(it.address)));
         let room = list.len.max(0) as usize / size_of::<InterfaceRequest>();
         let entries = if list.first.is_null() { &all[..] } else { &all[..room.min(all.len())] };
         self.put_all(list.first, entries)?;

@@ -8,7 +8,7 @@ use super::arguments::{Flags, Mode, PathAt};
 use super::io::DIRECT_ALIGNMENT;
 use super::{Call, Reply};
 use crate::abi::{PAGE_BYTES, Ptr, SECOND, Timespec};
-use crate::files::{Entry, Metadata};
+use crate::files::{Entry, Metadata, device};
 
 const LOOKUP_FLAGS: i32 = libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH | libc::AT_NO_AUTOMOUNT;
 
@@ -114,9 +114,19 @@ impl From<Metadata> for Stat {
 }
 
 impl Call<'_> {
+    /// Pipes, sockets and the kernel's files keep no owner, so they belong to the caller.
+    pub(super) fn status_of(&self, mut metadata: Metadata) -> Stat {
+        if matches!(metadata.device, device::KERNEL | device::ANONYMOUS) {
+            let credentials = self.caller().credentials();
+            metadata.attributes.user = credentials.user.effective;
+            metadata.attributes.group = credentials.group.effective;
+        }
+        metadata.into()
+    }
+
     pub(super) fn stat(&self, path: PathAt, status: Ptr<Stat>, flags: Flags) -> Reply {
         let entry = self.resolve(path, flags.allow_only(LOOKUP_FLAGS)?)?;
-        self.put_required(status, entry.metadata().into())
+        self.put_required(status, self.status_of(entry.metadata()))
     }
 
     pub(super) fn statx(
@@ -127,7 +137,7 @@ impl Call<'_> {
         status: Ptr<ExtendedStat>,
     ) -> Reply {
         let entry = self.resolve(path, flags.allow_only(LOOKUP_FLAGS | libc::AT_STATX_SYNC_TYPE)?)?;
-        let stat = Stat::from(entry.metadata());
+        let stat = self.status_of(entry.metadata());
         let is_aligned = entry.inode.format == libc::S_IFREG && wanted.has(libc::STATX_DIOALIGN as i32);
         let numbers = |device| [libc::major(device), libc::minor(device)];
         let extended = ExtendedStat {
@@ -184,7 +194,7 @@ impl Call<'_> {
             return Err(Errno::EINVAL.into());
         }
         let entry = self.resolve(path, flags.allow_only(LOOKUP_FLAGS | libc::AT_EACCESS)?)?;
-        entry.inode.require(&self.caller().credentials(), wanted.0 as i32)?;
+        entry.require(&self.caller().credentials(), wanted.0 as i32)?;
         Ok(0)
     }
 }

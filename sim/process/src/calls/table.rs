@@ -30,10 +30,11 @@ use super::disk::{Mapped, SocketFile, WholeDisk};
 use super::file_io::EntryFormat;
 use super::io::flags_of_transfer;
 use super::row::{Mark, Parameter, Row, Section, Status, table};
-use super::users::Principal::{Group, User};
+use super::users::CapabilityWords;
 use super::*;
 use crate::abi::*;
 use crate::aio::AioEvent;
+use crate::credentials::Principal::{Group, User};
 use crate::epoll::EpollEvent;
 use crate::signal::{SignalAction, SignalSet};
 
@@ -197,7 +198,7 @@ table! { |call|
     stat(path: Path, result: Ptr<status::Stat>) => emulated(call.stat(path, result, Flags::NONE));
     lstat(path: Path, result: Ptr<status::Stat>) => emulated(call.stat(path, result, NO_FOLLOW));
     newfstatat(path: PathAt, result: Ptr<status::Stat>, flags: Flags) => emulated(call.stat(path, result, flags));
-    fstat(fd: Fd, result: Ptr<status::Stat>) => emulated(call.put_required(result, call.any_description(fd)?.metadata().into()));
+    fstat(fd: Fd, result: Ptr<status::Stat>) => emulated(call.put_required(result, call.status_of(call.any_description(fd)?.metadata())));
     statx(path: PathAt, flags: Flags, wanted: Flags, result: Ptr<status::ExtendedStat>)
         => emulated(call.statx(path, flags, wanted, result));
     statfs(path: Path, result: Ptr<status::StatFs>) => emulated(call.statfs(&*call.resolve(path, Flags::NONE)?, result));
@@ -387,16 +388,16 @@ table! { |call|
     getegid | setfsgid() => emulated(Ok(call.ids(Group).effective.into()));
     getresuid(real: Ptr<u32>, effective: Ptr<u32>, saved: Ptr<u32>) => emulated(call.put_ids(User, [real, effective, saved]));
     getresgid(real: Ptr<u32>, effective: Ptr<u32>, saved: Ptr<u32>) => emulated(call.put_ids(Group, [real, effective, saved]));
-    setuid(id: Id) => emulated(call.set_effective_id(User, id));
-    setgid(id: Id) => emulated(call.set_effective_id(Group, id));
-    setreuid(real: Id, effective: Id) => emulated(call.set_ids(User, [real, effective, Id::UNCHANGED]));
-    setregid(real: Id, effective: Id) => emulated(call.set_ids(Group, [real, effective, Id::UNCHANGED]));
+    setuid(id: Id) => emulated(call.set_id(User, id));
+    setgid(id: Id) => emulated(call.set_id(Group, id));
+    setreuid(real: Id, effective: Id) => emulated(call.set_two_ids(User, real, effective));
+    setregid(real: Id, effective: Id) => emulated(call.set_two_ids(Group, real, effective));
     setresuid(real: Id, effective: Id, saved: Id) => emulated(call.set_ids(User, [real, effective, saved]));
     setresgid(real: Id, effective: Id, saved: Id) => emulated(call.set_ids(Group, [real, effective, saved]));
-    getgroups(room: i32, _list: Ptr<u32>) => emulated(if room < 0 { Err(Errno::EINVAL.into()) } else { Ok(0) });
-    setgroups(_count: i32, _list: Ptr<u32>) => emulated(Err(Errno::EPERM.into()));
-    capget(header: Ptr<u32>, sets: Ptr<u32>) => emulated(call.capabilities(header, sets));
-    capset(header: Ptr<u32>, sets: Ptr<u32>) => emulated(call.set_capabilities(header, sets));
+    getgroups(room: i32, list: Ptr<u32>) => emulated(call.groups(room, list));
+    setgroups(count: i32, list: Ptr<u32>) => emulated(call.set_groups(count, list));
+    capget(header: Ptr<u32>, sets: Ptr<CapabilityWords>) => emulated(call.capabilities(header, sets));
+    capset(header: Ptr<u32>, sets: Ptr<CapabilityWords>) => emulated(call.set_capabilities(header, sets));
     umask(mask: Mode) => emulated(call.umask(mask));
 }
 

@@ -1,12 +1,16 @@
 //! Calls on the users, the groups and the options of a process.
 
+use std::cell::RefMut;
+use std::rc::Rc;
+
+use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
 use super::arguments::{Id, Mode, Variadic};
 use super::{Call, Exception, Reply};
 use crate::abi::Ptr;
-use crate::credentials::{Credentials, Ids};
+use crate::credentials::{Capability, CapabilitySets, Credentials, Ids, Principal};
 use crate::gap::Feature;
 use crate::signal::SIGNAL_MAX;
 use crate::thread::NAME_BYTES_MAX;
@@ -18,33 +22,31 @@ const OLDER_CAPABILITY_VERSIONS: [u32; 2] = [0x1998_0330, 0x2007_1026];
 const LAST_CAPABILITY: u64 = 40;
 
 /// The options of `prctl` that a program can only read back: how to set each, how to get it, and its default.
-const KEPT_OPTIONS: [(i32, i32, u64); 5] = [
+const KEPT_OPTIONS: [(i32, i32, u64); 3] = [
     (libc::PR_SET_DUMPABLE, libc::PR_GET_DUMPABLE, 1),
-    (libc::PR_SET_KEEPCAPS, libc::PR_GET_KEEPCAPS, 0),
-    (libc::PR_SET_NO_NEW_PRIVS, libc::PR_GET_NO_NEW_PRIVS, 0),
     (libc::PR_SET_THP_DISABLE, libc::PR_GET_THP_DISABLE, 0),
     (libc::PR_SET_TIMERSLACK, libc::PR_GET_TIMERSLACK, 50_000),
 ];
 
-/// Which ids of a process a call means.
-#[derive(Clone, Copy)]
-pub(super) enum Principal {
-    User,
-    Group,
-}
+/// `NGROUPS_MAX` of `include/uapi/linux/limits.h`.
+const GROUPS_MAX: usize = 65_536;
 
-impl Principal {
-    fn of(self, credentials: &mut Credentials) -> &mut Ids {
-        match self {
-            Self::User => &mut credentials.user,
-            Self::Group => &mut credentials.group,
-        }
-    }
+/// `struct __user_cap_data_struct` of `include/uapi/linux/capability.h`: 32 bits of each set.
+#[derive(Clone, Copy, Pod, Zeroable)]
+#[repr(C)]
+pub(super) struct CapabilityWords {
+    effective: u32,
+    permitted: u32,
+    inheritable: u32,
 }
 
 impl Call<'_> {
+    fn credentials(&self) -> RefMut<'_, Credentials> {
+        RefMut::map(self.thread.process.state.borrow_mut(), |state| &mut state.credentials)
+    }
+
     pub(super) fn ids(&self, principal: Principal) -> Ids {
-        *principal.of(&mut self.caller().credentials())
+        self.credentials().ids(principal)
     }
 
     pub(super) fn put_ids(&self, principal: Principal, results: [Ptr<u32>; 3]) -> Reply {
@@ -57,37 +59,82 @@ impl Call<'_> {
 
     /// `setresuid`, or `setresgid`.
     pub(super) fn set_ids(&self, principal: Principal, new: [Id; 3]) -> Reply {
-        let ids = self.ids(principal).with(new.map(Id::given))?;
-        *principal.of(&mut self.thread.process.state.borrow_mut().credentials) = ids;
+        self.credentials().set_ids(principal, new.map(Id::given))?;
         Ok(0)
     }
 
     /// Without privileges, `setuid` sets only the effective id.
-    pub(super) fn set_effective_id(&self, principal: Principal, id: Id) -> Reply {
+    pub(super) fn set_id(&self, principal: Principal, id: Id) -> Reply {
         id.given().ok_or(Errno::EINVAL)?;
-        self.set_ids(principal, [Id::UNCHANGED, id, Id::UNCHANGED])
+        let others = if self.credentials().may_take_any_id(principal) { id } else { Id::UNCHANGED };
+        self.set_ids(principal, [others, id, others])
     }
 
-    /// How many words the sets of capabilities have in the caller's version. It learns ours if that is unknown.
+    /// The saved id follows the effective one, unless that only returns to the real one (setreuid(2)).
+    pub(super) fn set_two_ids(&self, principal: Principal, real: Id, effective: Id) -> Reply {
+        let old = self.ids(principal);
+        let saves = real.given().is_some() || effective.given().is_some_and(|id| id != old.real);
+        let saved = saves.then(|| effective.given().unwrap_or(old.effective));
+        self.credentials().set_ids(principal, [real.given(), effective.given(), saved])?;
+        Ok(0)
+    }
+
+    pub(super) fn groups(&self, room: i32, list: Ptr<u32>) -> Reply {
+        let groups = Rc::clone(&self.credentials().groups);
+        match usize::try_from(room) {
+            // That is how a program asks for their number.
+            Ok(0) => {}
+            Ok(room) if room >= groups.len() => _ = self.put_all(list, &groups)?,
+            _ => return Err(Errno::EINVAL.into()),
+        }
+        Ok(groups.len() as u64)
+    }
+
+    pub(super) fn set_groups(&self, count: i32, list: Ptr<u32>) -> Reply {
+        self.credentials().require(Capability::Setgid)?;
+        let mut groups = match usize::try_from(count) {
+            Ok(0) => Vec::new(),
+            Ok(count @ ..=GROUPS_MAX) => self.tracee.load_all(list, count)?,
+            _ => return Err(Errno::EINVAL.into()),
+        };
+        groups.sort_unstable();
+        self.credentials().groups = groups.into();
+        Ok(0)
+    }
+
+    /// How many words each set of capabilities has in the caller's version. It learns ours if that is unknown.
     fn capability_words(&self, header: Ptr<u32>) -> Result<usize, Exception> {
         match self.tracee.load(header)? {
-            version if version == OLDER_CAPABILITY_VERSIONS[0] => Ok(3),
-            version if version == OLDER_CAPABILITY_VERSIONS[1] || version == CAPABILITY_VERSION => Ok(6),
+            version if version == OLDER_CAPABILITY_VERSIONS[0] => Ok(1),
+            version if version == OLDER_CAPABILITY_VERSIONS[1] || version == CAPABILITY_VERSION => Ok(2),
             _ => self.put(header, CAPABILITY_VERSION).and(Err(Errno::EINVAL.into())),
         }
     }
 
-    pub(super) fn capabilities(&self, header: Ptr<u32>, sets: Ptr<u32>) -> Reply {
+    pub(super) fn capabilities(&self, header: Ptr<u32>, sets: Ptr<CapabilityWords>) -> Reply {
+        let CapabilitySets { effective, permitted, inheritable } = self.credentials().capabilities;
+        let halves = [0, 32].map(|shift| CapabilityWords {
+            effective: (effective >> shift) as u32,
+            permitted: (permitted >> shift) as u32,
+            inheritable: (inheritable >> shift) as u32,
+        });
         match self.capability_words(header) {
             // That is how a program asks for the version.
             Err(Exception::Error(Errno::EINVAL)) if sets.is_null() => Ok(0),
-            words => self.put_all(sets, &vec![0; words?]),
+            words => self.put_all(sets, &halves[..words?]),
         }
     }
 
-    pub(super) fn set_capabilities(&self, header: Ptr<u32>, sets: Ptr<u32>) -> Reply {
-        let sets = self.tracee.load_all(sets, self.capability_words(header)?)?;
-        if sets.iter().all(|bits| *bits == 0) { Ok(0) } else { Err(Errno::EPERM.into()) }
+    pub(super) fn set_capabilities(&self, header: Ptr<u32>, sets: Ptr<CapabilityWords>) -> Reply {
+        let halves = self.tracee.load_all(sets, self.capability_words(header)?)?;
+        let mut new = CapabilitySets::default();
+        for (shift, half) in [0, 32].into_iter().zip(halves) {
+            new.effective |= u64::from(half.effective) << shift;
+            new.permitted |= u64::from(half.permitted) << shift;
+            new.inheritable |= u64::from(half.inheritable) << shift;
+        }
+        self.credentials().set_capabilities(new)?;
+        Ok(0)
     }
 
     pub(super) fn umask(&self, mask: Mode) -> Reply {
@@ -115,11 +162,21 @@ impl Call<'_> {
             libc::PR_GET_CHILD_SUBREAPER => {
                 return self.put_required(argument.pointer(), i32::from(process.is_subreaper.get()));
             }
-            libc::PR_CAPBSET_READ if argument.0 > LAST_CAPABILITY => return Err(Errno::EINVAL.into()),
-            libc::PR_CAPBSET_READ => return Ok(1),
-            libc::PR_CAPBSET_DROP | libc::PR_SET_SECUREBITS | libc::PR_SET_MM => {
+            libc::PR_CAPBSET_DROP if !self.credentials().has(Capability::Setpcap) => {
                 return Err(Errno::EPERM.into());
             }
+            libc::PR_CAPBSET_READ | libc::PR_CAPBSET_DROP if argument.0 > LAST_CAPABILITY => {
+                return Err(Errno::EINVAL.into());
+            }
+            libc::PR_CAPBSET_READ => return Ok(self.credentials().bounding_set >> argument.0 & 1),
+            libc::PR_CAPBSET_DROP => self.credentials().bounding_set &= !(1 << argument.0),
+            // The ambient set stays empty.
+            libc::PR_CAP_AMBIENT if argument.int() != libc::PR_CAP_AMBIENT_RAISE => {}
+            libc::PR_SET_KEEPCAPS => self.credentials().keeps_capabilities = argument.0 != 0,
+            libc::PR_GET_KEEPCAPS => return Ok(self.credentials().keeps_capabilities.into()),
+            libc::PR_SET_NO_NEW_PRIVS => self.credentials().gains_no_privileges |= argument.0 != 0,
+            libc::PR_GET_NO_NEW_PRIVS => return Ok(self.credentials().gains_no_privileges.into()),
+            libc::PR_SET_SECUREBITS | libc::PR_SET_MM => return Err(Errno::EPERM.into()),
             libc::PR_GET_SECUREBITS | libc::PR_GET_SECCOMP => {}
             _ => return self.keep_option(option, argument),
         }

@@ -1,12 +1,14 @@
 //! Changes of modes, owners and times. The rules are those of `setattr_prepare` in `fs/attr.c`.
 
+use std::path::Path;
 use std::rc::Rc;
 
 use nix::errno::Errno;
 use nix::libc;
 use sim::Attributes;
 
-use super::{Caller, Entry, Storage};
+use super::{Caller, Entry, SDK_FILE, Storage};
+use crate::credentials::Capability;
 use crate::procfs::KernelFile;
 
 /// One time in a call of utimensat(2).
@@ -18,13 +20,18 @@ pub(crate) enum TimeChange {
 }
 
 impl Caller<'_> {
-    fn change_attributes(&self, entry: &Rc<Entry>, change: impl FnOnce(&mut Attributes)) -> nix::Result<()> {
+    fn change_attributes(
+        &self,
+        entry: &Rc<Entry>,
+        is_allowed: bool,
+        change: impl FnOnce(&mut Attributes),
+    ) -> nix::Result<()> {
         // Only a holder of the descriptor reaches such an object, so its attributes guard nothing.
         if matches!(entry.inode.storage(), Storage::Anonymous(_) | Storage::Kernel(KernelFile::Object(_))) {
             return Ok(());
         }
         let mut attributes = entry.inode.attributes();
-        if attributes.user != self.credentials().user.effective {
+        if !is_allowed {
             return Err(Errno::EPERM);
         }
         let file = entry.copy_up(self.base())?;
@@ -42,7 +49,12 @@ impl Caller<'_> {
         if entry.inode.format == libc::S_IFLNK {
             return Err(Errno::EOPNOTSUPP);
         }
-        self.change_attributes(entry, |attributes| attributes.mode = mode & 0o7777)
+        // The SDK for C++ gives up if this fails, and its mode would lock other users out.
+        if self.base().is_image() && entry.path() == Path::new(SDK_FILE) {
+            return Ok(());
+        }
+        let is_allowed = self.credentials().owns(&entry.inode.attributes());
+        self.change_attributes(entry, is_allowed, |attributes| attributes.mode = mode & 0o7777)
     }
 
     /// `None` leaves the owner or the group as it is.
@@ -53,12 +65,15 @@ impl Caller<'_> {
         group: Option<u32>,
     ) -> nix::Result<()> {
         let before = entry.inode.attributes();
-        let gives_away = user.is_some_and(|user| user != before.user);
-        let own_group = self.credentials().group.effective;
-        if gives_away || group.is_some_and(|group| group != before.group && group != own_group) {
-            return Err(Errno::EPERM);
+        let credentials = self.credentials();
+        let owner = if entry.inode.volume.is_some() { before.user } else { credentials.user.effective };
+        let gives_away = user.is_some_and(|user| user != owner)
+            || group.is_some_and(|group| group != before.group && !credentials.is_in_group(group));
+        if gives_away {
+            credentials.require(Capability::Chown)?;
         }
-        self.change_attributes(entry, |attributes| {
+        self.change_attributes(entry, gives_away || credentials.owns(&before), |attributes| {
+            attributes.user = user.unwrap_or(attributes.user);
             attributes.group = group.unwrap_or(attributes.group);
             if !entry.inode.is_folder() {
                 // Without the right to execute, the bit of the group once meant mandatory locking (chown(2)).
@@ -85,9 +100,16 @@ impl Caller<'_> {
         if entry.inode.format == libc::S_IFCHR && [accessed, modified] == [TimeChange::Now; 2] {
             return Ok(());
         }
-        self.change_attributes(entry, |attributes| {
-            apply(accessed, &mut attributes.accessed);
-            apply(modified, &mut attributes.modified);
-        })
+        let credentials = self.credentials();
+        let may_touch =
+            [accessed, modified] == [TimeChange::Now; 2] && entry.require(&credentials, libc::W_OK).is_ok();
+        self.change_attributes(
+            entry,
+            may_touch || credentials.owns(&entry.inode.attributes()),
+            |attributes| {
+                apply(accessed, &mut attributes.accessed);
+                apply(modified, &mut attributes.modified);
+            },
+        )
     }
 }

@@ -14,7 +14,8 @@ use sim::SimFile;
 use super::base::{Base, BaseFile};
 use super::inode::number_of_path;
 use super::volume::stored_child;
-use super::{Inode, Metadata, Storage, host_errno};
+use super::{Inode, Metadata, Storage, Volume, host_errno};
+use crate::credentials::Credentials;
 use crate::limits::FILE_BYTES_MAX;
 
 pub(crate) struct Entry {
@@ -23,9 +24,11 @@ pub(crate) struct Entry {
     parent: RefCell<Option<Rc<Entry>>>,
     name: RefCell<OsString>,
     /// For a mount point: its path on its volume.
-    top: Option<&'static str>,
+    top: Option<String>,
+    /// Whether its mount is read-only.
+    is_read_only: bool,
     is_removed: Cell<bool>,
-    /// The children that were looked up. Only guests change a volume while its machine runs, so none goes stale.
+    /// The children that were looked up. They go stale only on a shared volume.
     children: RefCell<BTreeMap<OsString, Rc<Entry>>>,
 }
 
@@ -50,6 +53,7 @@ impl Entry {
             parent: RefCell::new(parent.cloned()),
             name: RefCell::new(name.to_owned()),
             top: None,
+            is_read_only: parent.is_some_and(|parent| parent.is_read_only),
             is_removed: Cell::new(false),
             children: RefCell::default(),
         }
@@ -60,12 +64,18 @@ impl Entry {
         Rc::new(Self { is_removed: Cell::new(true), ..Self::new(Some(folder), label, inode) })
     }
 
-    pub(super) fn root(inode: Rc<Inode>, top: &'static str) -> Rc<Self> {
-        Rc::new(Self { top: Some(top), ..Self::new(None, "".as_ref(), inode) })
+    pub(super) fn root(inode: Rc<Inode>, top: &str) -> Rc<Self> {
+        Rc::new(Self { top: Some(top.to_owned()), ..Self::new(None, "".as_ref(), inode) })
     }
 
-    pub(super) fn mount(self: &Rc<Self>, name: &str, inode: Rc<Inode>) -> Rc<Self> {
-        self.remember(Self { top: Some(""), ..Self::new(Some(self), name.as_ref(), inode) })
+    pub(super) fn mount(
+        self: &Rc<Self>,
+        name: &OsStr,
+        inode: Rc<Inode>,
+        top: &str,
+        is_read_only: bool,
+    ) -> Rc<Self> {
+        self.remember(Self { top: Some(top.to_owned()), is_read_only, ..Self::new(Some(self), name, inode) })
     }
 
     pub(super) fn add(self: &Rc<Self>, name: &OsStr, inode: Rc<Inode>) -> Rc<Self> {
@@ -82,6 +92,15 @@ impl Entry {
     pub(super) fn detach(self: &Rc<Self>) {
         self.parent().children.borrow_mut().remove(&*self.name.borrow());
         self.is_removed.set(true);
+    }
+
+    /// Takes a stale entry out of the cache, with all below it.
+    fn discard(self: Rc<Self>) {
+        let mut entries = vec![self];
+        while let Some(entry) = entries.pop() {
+            entries.extend(entry.children.take().into_values());
+            entry.detach();
+        }
     }
 
     /// Puts a detached entry into a folder.
@@ -115,8 +134,32 @@ impl Entry {
         std::iter::successors(Some(Rc::clone(self)), |entry| entry.parent.borrow().clone())
     }
 
-    pub(crate) fn is_removed(&self) -> bool {
-        self.is_removed.get()
+    pub(crate) fn is_removed(self: &Rc<Self>) -> bool {
+        self.is_removed.get() || self.is_stale()
+    }
+
+    pub(super) fn shared_volume(&self) -> Option<&Rc<Volume>> {
+        self.inode.volume.as_ref().filter(|volume| volume.is_shared)
+    }
+
+    /// Whether another machine has removed or renamed it.
+    fn is_stale(self: &Rc<Self>) -> bool {
+        let Some(volume) = self.shared_volume() else { return false };
+        match (self.inode.storage(), volume.fs.entry(&self.stored_path())) {
+            (Storage::Stored(file), now) => now.is_none_or(|now| now.id() != file.id()),
+            (_, Some(_)) => true,
+            (_, None) => self.ancestors().nth(1).is_none_or(|folder| {
+                folder.inode.attributes().hidden.contains(&*self.name.borrow()) || folder.is_removed()
+            }),
+        }
+    }
+
+    /// Like [`Inode::require`], and also fails for a write through a read-only mount.
+    pub(crate) fn require(&self, credentials: &Credentials, wanted: i32) -> nix::Result<()> {
+        if self.is_read_only && wanted & libc::W_OK != 0 && self.inode.format != libc::S_IFIFO {
+            return Err(Errno::EROFS);
+        }
+        self.inode.require(credentials, wanted)
     }
 
     pub(super) fn is_mount_point(&self) -> bool {
@@ -143,11 +186,8 @@ impl Entry {
     /// Its path on its volume.
     pub(super) fn stored_path(self: &Rc<Self>) -> String {
         let below_top = Vec::from_iter(self.ancestors().take_while(|entry| entry.top.is_none()));
-        let top = self.ancestors().find_map(|entry| entry.top).unwrap_or_default();
-        below_top
-            .iter()
-            .rev()
-            .fold(top.to_owned(), |folder, entry| stored_child(&folder, &entry.name.borrow()))
+        let top = self.ancestors().find_map(|entry| entry.top.clone()).unwrap_or_default();
+        below_top.iter().rev().fold(top, |folder, entry| stored_child(&folder, &entry.name.borrow()))
     }
 
     pub(super) fn links(&self) -> u32 {
@@ -155,7 +195,9 @@ impl Entry {
             // One link tells `find` that the subfolders were not counted, as on overlayfs.
             Storage::Stored(file) if self.inode.attributes().underlay.is_some() => file.links().min(1),
             Storage::Stored(file) => file.links(),
-            _ => u32::from(!self.is_removed()),
+            _ if self.is_removed.get() => 0,
+            Storage::Base(file) => file.links(),
+            _ => 1,
         }
     }
 
@@ -177,7 +219,10 @@ impl Entry {
     /// Looks a name up in a folder of a volume.
     pub(super) fn child(self: &Rc<Self>, base: &Base, name: &OsStr) -> nix::Result<Rc<Self>> {
         if let Some(child) = self.cached(name) {
-            return Ok(child);
+            if child.is_mount_point() || !child.is_stale() {
+                return Ok(child);
+            }
+            child.discard();
         }
         let volume = self.inode.volume.as_ref().filter(|_| !self.is_removed()).ok_or(Errno::ENOENT)?;
         let stored = match self.inode.storage() {
@@ -186,7 +231,7 @@ impl Entry {
         };
         let inode = match stored {
             Some(file) => volume.inode_of(file),
-            None => Inode::of_base(volume, self.find_in_base(base, name)?),
+            None => volume.inode_of_base(self.find_in_base(base, name)?),
         };
         Ok(self.add(name, inode))
     }
@@ -221,6 +266,7 @@ impl Entry {
 
     pub(super) fn copy_up_with(self: &Rc<Self>, base: &Base, keeps_content: bool) -> nix::Result<SimFile> {
         let (file, volume) = match (self.inode.storage(), &self.inode.volume) {
+            _ if self.is_read_only => return Err(Errno::EROFS),
             (Storage::Stored(file), _) => return Ok(file),
             (Storage::Base(file), _) if file.is_read_only => return Err(Errno::EROFS),
             (Storage::Base(file), Some(volume)) => (file, volume),
@@ -243,6 +289,10 @@ impl Entry {
             }
             volume.fs.make(&self.stored_path(), attributes, &content)
         };
+        // Docker fills a volume before the start, and overlayfs syncs each copy (`ovl_copy_up_data`).
+        if base.is_image() && self.inode.format == libc::S_IFREG {
+            volume.fs.commit_names();
+        }
         volume.register(copy.id(), &self.inode);
         self.inode.storage.replace(Storage::Stored(copy.clone()));
         Ok(copy)

@@ -18,7 +18,7 @@ use super::locks::LockTable;
 use super::volume::{Volume, device};
 use crate::abi::PAGE_BYTES;
 use crate::clock::EPOCH_NANOS;
-use crate::credentials::Credentials;
+use crate::credentials::{Capability, Credentials};
 use crate::inotify::Watches;
 use crate::pipe::Fifo;
 use crate::procfs::KernelFile;
@@ -127,7 +127,7 @@ impl Inode {
 
     pub(super) fn of_base(volume: &Rc<Volume>, file: BaseFile) -> Rc<Self> {
         let format = format_of(&file.attributes.kind);
-        Self::new(number_of_path(&file.path), format, Some(volume), Storage::Base(Rc::new(file)))
+        Self::new(number_of_path(file.first_name()), format, Some(volume), Storage::Base(Rc::new(file)))
     }
 
     pub(super) fn of_volume(volume: &Rc<Volume>, file: SimFile) -> Rc<Self> {
@@ -150,6 +150,11 @@ impl Inode {
 
     pub(crate) fn is_folder(&self) -> bool {
         self.format == libc::S_IFDIR
+    }
+
+    /// Whether it is a regular file that somebody may execute.
+    pub(crate) fn is_program(&self) -> bool {
+        self.format == libc::S_IFREG && self.attributes().mode & 0o111 != 0
     }
 
     /// Whether its changes go to the node's disk.
@@ -207,9 +212,12 @@ impl Inode {
             return Err(Errno::EROFS);
         }
         let Attributes { mode, user, group, .. } = self.attributes();
-        let allowed = if user == credentials.user.effective {
+        // Root needs no right but that to execute. Only the files of volumes keep an owner.
+        let allowed = if credentials.has(Capability::DacOverride) && self.volume.is_some() {
+            if self.is_folder() || self.is_program() { 0o7 } else { 0o6 }
+        } else if user == credentials.user.effective || self.volume.is_none() {
             mode >> 6
-        } else if group == credentials.group.effective {
+        } else if credentials.is_in_group(group) {
             mode >> 3
         } else {
             mode

@@ -4,13 +4,14 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::ops::Range;
 
+/// Each begins with the number of its node, because nodes may share a volume.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum LockOwner {
-    Process(i32),
+    Process(u16, i32),
     /// An open file, by its number. It conflicts with the locks of processes.
-    Description(u64),
+    Description(u16, u64),
     /// The same, for `flock`. Such locks conflict only with each other.
-    Flock(u64),
+    Flock(u16, u64),
 }
 
 #[derive(Clone)]
@@ -26,7 +27,7 @@ pub(crate) struct LockTable(Vec<Lock>);
 impl LockTable {
     /// Another owner's lock that stands in the way.
     pub(crate) fn conflict(&self, wanted: &Lock) -> Option<Lock> {
-        let is_flock = |lock: &Lock| matches!(lock.owner, LockOwner::Flock(_));
+        let is_flock = |lock: &Lock| matches!(lock.owner, LockOwner::Flock(..));
         let conflicts = |held: &&Lock| {
             let overlaps = held.bytes.start < wanted.bytes.end && wanted.bytes.start < held.bytes.end;
             let excludes = held.is_exclusive || wanted.is_exclusive;

@@ -8,9 +8,9 @@
 //! [`Volume`], with the folders above it. A copied folder keeps the base's folder as its *underlay*, and lists the names
 //! that were removed from that.
 //!
-//! `/tmp`, `/run` and `/dev/shm` have volumes in memory. All else lies on the node's disk.
+//! `/tmp`, `/run` and `/dev/shm` have volumes in memory. All else lies on the node's disk. A container has [mounts] of its own.
 //!
-//! *Not modelled:* mounts, extended attributes, device nodes, `ETXTBSY`, and the `atime` of a read.
+//! *Not modelled:* `mount`, extended attributes, device nodes, `ETXTBSY`, and the `atime` of a read.
 
 mod attributes;
 mod base;
@@ -18,6 +18,7 @@ mod entry;
 mod inode;
 mod locks;
 mod mirror;
+mod mounts;
 mod names;
 mod open;
 mod project;
@@ -33,22 +34,24 @@ use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 
 use nix::errno::Errno;
-use program::Node;
 use sim::{Attributes, FileKind, ROOT_LAYER};
 
 pub(crate) use self::attributes::TimeChange;
-use self::base::Base;
+use self::base::{Base, ImageBase};
 pub(crate) use self::entry::{Entry, ListedEntry};
 pub(crate) use self::inode::{Inode, Metadata, Storage};
 pub(crate) use self::locks::{Lock, LockOwner, LockWaits};
 pub use self::mirror::MappedFiles;
 pub(crate) use self::mirror::Mirror;
+use self::mounts::MountPoint;
 pub(crate) use self::open::{Content, OpenFile, Opening, WritePosition};
 pub use self::project::{HERE, Project};
 pub(crate) use self::resolve::{Caller, Location};
 pub(crate) use self::stored::{StoredFile, WHOLE_FILE};
 pub(crate) use self::volume::{Volume, device};
+use crate::container::Container;
 use crate::credentials::USER_ID;
+use crate::hosts::Hosts;
 use crate::observer::Observer;
 use crate::procfs::KernelFile;
 
@@ -58,8 +61,8 @@ pub const DATA: &str = "/data";
 pub const SDK_FOLDER: &str = "/run/antithesis";
 /// Each write to this file is an [observation](crate::Observation::SdkOutput).
 pub const SDK_FILE: &str = "/run/antithesis/sdk.jsonl";
-/// The folders that have a volume in memory.
-pub(crate) const MEMORY_FOLDERS: [&str; 3] = ["/tmp", "/run", "/dev/shm"];
+/// The folders that have a volume in memory, outside a container.
+const MEMORY_FOLDERS: [&str; 3] = ["/tmp", "/run", "/dev/shm"];
 
 /// The path under which guests see a [path of their disk](sim::DiskEntry::path).
 pub fn path_of_stored(stored: &str) -> PathBuf {
@@ -67,12 +70,6 @@ pub fn path_of_stored(stored: &str) -> PathBuf {
         Ok(rest) => Path::new("/").join(rest),
         Err(_) => Path::new(DATA).join(stored),
     }
-}
-
-/// Whether a restart empties the folder of an absolute path.
-pub fn is_in_memory(path: &Path) -> bool {
-    // `/var/run` is a link to `/run`.
-    MEMORY_FOLDERS.iter().chain(&["/var/run"]).any(|folder| path.starts_with(folder))
 }
 
 pub(crate) fn host_errno(error: io::Error) -> Errno {
@@ -90,8 +87,7 @@ fn attributes_of_user(kind: FileKind, mode: u32, time: i64) -> Attributes {
 pub(crate) struct FileTree {
     pub(crate) base: Base,
     pub(crate) disk: Rc<Volume>,
-    /// In the order of [`MEMORY_FOLDERS`].
-    memory: [Rc<Volume>; 3],
+    mounts: Vec<MountPoint>,
     /// The files of `memfd_create` and of System V.
     anonymous: RefCell<Vec<Weak<File>>>,
     /// It is built at the first use, so that erasing the disk can forget it.
@@ -99,15 +95,25 @@ pub(crate) struct FileTree {
 }
 
 impl FileTree {
-    pub(crate) fn new(node: &Node, observer: &Observer, mapped: MappedFiles) -> Self {
-        let disk = match node.disk() {
+    pub(crate) fn new(
+        hosts: &Rc<Hosts>,
+        observer: &Observer,
+        mapped: MappedFiles,
+        container: Option<&Container>,
+    ) -> Self {
+        let disk = Rc::new(match hosts.node.disk() {
             Some(fs) => Volume::on_disk(fs, Rc::clone(observer), mapped),
             None => Volume::in_memory(device::DISK),
+        });
+        let mut image = container.map(ImageBase::new);
+        let mounts = match container.zip(image.as_mut()) {
+            Some((container, image)) => MountPoint::all_of_container(container, &disk, image),
+            None => MountPoint::all_of_host(&disk),
         };
         Self {
-            base: Base::new(node, observer),
-            disk: Rc::new(disk),
-            memory: device::MEMORY.map(|device| Rc::new(Volume::in_memory(device))),
+            base: Base::new(hosts, observer, image),
+            disk,
+            mounts,
             anonymous: RefCell::default(),
             root: RefCell::default(),
         }
@@ -117,26 +123,37 @@ impl FileTree {
         Rc::clone(self.root.borrow_mut().get_or_insert_with(|| self.mount_all()))
     }
 
-    /// The entry of [`DATA`].
-    pub(crate) fn data(&self) -> Rc<Entry> {
-        self.root().cached("data".as_ref()).expect("a mount point stays in the cache")
+    fn mount_all(&self) -> Rc<Entry> {
+        let top = self.base.find("/".as_ref()).expect("each base has a root");
+        let root = Entry::root(self.disk.top(top, ROOT_LAYER), ROOT_LAYER);
+        for name in ["proc", "sys", "dev"] {
+            root.mount(
+                name.as_ref(),
+                Inode::of_kernel(&Path::new("/").join(name), KernelFile::Folder),
+                "",
+                false,
+            );
+        }
+        for point in &self.mounts {
+            // Guests then get an error for the path itself.
+            let _ = point.attach(&root, &self.base);
+        }
+        root
     }
 
-    fn mount_all(&self) -> Rc<Entry> {
-        let top = |volume: &Rc<Volume>, path: &str, stored: &str| {
-            let base = self.base.find(path.as_ref()).expect("the base makes up each mount point");
-            volume.top(base, stored)
-        };
-        let of_kernel = |path: &str| Inode::of_kernel(path.as_ref(), KernelFile::Folder);
-        let root = Entry::root(top(&self.disk, "/", ROOT_LAYER), ROOT_LAYER);
-        let [tmp, run, shm] = &self.memory;
-        root.mount("data", top(&self.disk, DATA, ""));
-        root.mount("tmp", top(tmp, "/tmp", ""));
-        root.mount("run", top(run, "/run", ""));
-        root.mount("proc", of_kernel("/proc"));
-        root.mount("sys", of_kernel("/sys"));
-        root.mount("dev", of_kernel("/dev")).mount("shm", top(shm, "/dev/shm", ""));
-        root
+    fn other_mounts(&self) -> impl Iterator<Item = &MountPoint> {
+        self.mounts.iter().filter(|point| point.volume.device != device::DISK)
+    }
+
+    /// The mount points that are not of the node's disk, each with its device.
+    pub(crate) fn other_devices(&self) -> impl Iterator<Item = (&Path, u64)> {
+        self.other_mounts().map(|point| (point.path.as_path(), point.volume.device))
+    }
+
+    pub(crate) fn is_in_memory(&self, path: &Path) -> bool {
+        // `/var/run` is a link to `/run`.
+        let path = path.strip_prefix("/var/run").map_or(path.to_owned(), |rest| Path::new("/run").join(rest));
+        self.other_mounts().any(|point| !point.volume.is_shared && path.starts_with(&point.path))
     }
 
     /// Removes all files and folders from the disk. No guest may be running.
@@ -165,7 +182,7 @@ impl FileTree {
     pub(crate) fn exceeds(&self, most: u64) -> bool {
         /// The simulated disk needs less than this share of a file's size to keep its holes.
         const BYTES_PER_TABLE_BYTE: u64 = 128;
-        let volumes = || self.memory.iter().chain([&self.disk]);
+        let volumes = || self.other_mounts().map(|point| &point.volume).chain([&self.disk]);
         let blocks = |file: &Weak<File>| Some(file.upgrade()?.metadata().ok()?.blocks());
         let anonymous = 512 * self.anonymous.borrow().iter().filter_map(blocks).sum::<u64>();
         let sizes: u64 = volumes().map(|volume| volume.fs.bytes()).sum();

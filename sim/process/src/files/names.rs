@@ -15,17 +15,24 @@ fn volume_of(entry: &Entry) -> nix::Result<&Rc<Volume>> {
     entry.inode.volume.as_ref().ok_or(Errno::EACCES)
 }
 
-fn require_one_volume(one: &Entry, other: &Entry) -> nix::Result<()> {
-    let [one, other] = [one, other].map(|entry| entry.inode.volume.as_ref().map(Rc::as_ptr));
-    if one == other { Ok(()) } else { Err(Errno::EXDEV) }
+fn require_one_volume(one: &Rc<Entry>, other: &Rc<Entry>) -> nix::Result<()> {
+    let place = |entry: &Rc<Entry>| {
+        // A shared volume may be mounted twice, and a folder could then move into itself.
+        let mount = entry
+            .ancestors()
+            .find(|above| above.is_mount_point())
+            .filter(|_| entry.shared_volume().is_some());
+        (entry.inode.volume.as_ref().map(Rc::as_ptr), mount.as_ref().map(Rc::as_ptr))
+    };
+    if place(one) == place(other) { Ok(()) } else { Err(Errno::EXDEV) }
 }
 
 impl Caller<'_> {
-    fn require_changeable(&self, folder: &Entry) -> nix::Result<()> {
+    fn require_changeable(&self, folder: &Rc<Entry>) -> nix::Result<()> {
         if folder.is_removed() {
             return Err(Errno::ENOENT);
         }
-        folder.inode.require(&self.credentials(), libc::W_OK | libc::X_OK)
+        folder.require(&self.credentials(), libc::W_OK | libc::X_OK)
     }
 
     fn require_free(&self, at: &Location, is_for_folder: bool) -> nix::Result<()> {
@@ -59,7 +66,9 @@ impl Caller<'_> {
         };
         let mut attributes = Attributes::new(kind, mode, self.kernel.wall() as i64);
         attributes.user = self.credentials().user.effective;
-        attributes.group = self.credentials().group.effective;
+        let above = folder.inode.attributes();
+        attributes.group =
+            if above.mode & libc::S_ISGID == 0 { self.credentials().group.effective } else { above.group };
         attributes
     }
 
@@ -116,6 +125,12 @@ impl Caller<'_> {
     /// Fails unless an entry can be removed, or be replaced by a file or a folder.
     fn require_removable(&self, entry: &Rc<Entry>, expects_folder: bool) -> nix::Result<()> {
         self.require_changeable(&entry.parent())?;
+        let folder = entry.parent().inode.attributes();
+        let credentials = self.credentials();
+        let is_sticky = folder.mode & libc::S_ISVTX != 0;
+        if is_sticky && !credentials.owns(&folder) && !credentials.owns(&entry.inode.attributes()) {
+            return Err(Errno::EPERM);
+        }
         match (entry.inode.is_folder(), expects_folder) {
             (true, false) => Err(Errno::EISDIR),
             (false, true) => Err(Errno::ENOTDIR),

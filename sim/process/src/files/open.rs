@@ -24,8 +24,9 @@ pub(crate) struct OpenFile {
     pub(crate) entry: Rc<Entry>,
     pub(crate) position: Cell<u64>,
     pub(crate) content: Content,
-    /// Identifies this opening as the owner of locks.
+    /// With its node, it identifies this opening as the owner of locks.
     pub(crate) number: u64,
+    pub(crate) node: u16,
     pub(crate) is_sdk_file: bool,
     may_write: bool,
     changes: Changes,
@@ -85,7 +86,9 @@ impl Caller<'_> {
             libc::S_IFDIR if changes_it || has(libc::O_CREAT) => return Err(Errno::EISDIR),
             _ => {
                 let reading = if flags & libc::O_ACCMODE == libc::O_WRONLY { 0 } else { libc::R_OK };
-                inode.require(&self.credentials(), reading | if changes_it { libc::W_OK } else { 0 })?;
+                opening
+                    .entry
+                    .require(&self.credentials(), reading | if changes_it { libc::W_OK } else { 0 })?;
             }
         }
         Ok(opening)
@@ -171,6 +174,7 @@ impl OpenFile {
             position: Cell::new(0),
             content,
             number: kernel.next_inode(),
+            node: kernel.node.number(),
             may_write,
             changes: kernel.changes.clone(),
         }
@@ -350,7 +354,9 @@ impl OpenFile {
 
 impl Drop for OpenFile {
     fn drop(&mut self) {
-        for owner in [LockOwner::Description(self.number), LockOwner::Flock(self.number)] {
+        for owner in
+            [LockOwner::Description(self.node, self.number), LockOwner::Flock(self.node, self.number)]
+        {
             if self.entry.inode.locks.borrow_mut().unlock(owner, WHOLE_FILE) {
                 self.changes.announce();
             }

@@ -11,8 +11,8 @@ use nix::libc;
 use sim::FileKind;
 
 use super::base::Base;
-use super::{Entry, Inode, ListedEntry, Storage};
-use crate::credentials::Credentials;
+use super::{DATA, Entry, Inode, ListedEntry, Storage};
+use crate::credentials::{Credentials, ROOT_ID};
 use crate::descriptor::Description;
 use crate::gap::{Feature, Gap};
 use crate::kernel::Kernel;
@@ -29,7 +29,7 @@ const NAME_BYTES_MAX: usize = 255;
 #[derive(Clone, Copy)]
 pub(crate) struct Caller<'a> {
     pub(crate) kernel: &'a Rc<Kernel>,
-    /// `None` for the supervisor, which has the rights of a new command.
+    /// `None` for the supervisor, which is the machine's user, or root in a container.
     pub(crate) thread: Option<&'a Thread>,
 }
 
@@ -132,7 +132,11 @@ impl<'a> Caller<'a> {
     }
 
     pub(crate) fn credentials(&self) -> Credentials {
-        self.thread.map_or(Credentials::OF_USER, |thread| thread.process.state.borrow().credentials)
+        match (self.thread, &self.kernel.container) {
+            (Some(thread), _) => thread.process.state.borrow().credentials.clone(),
+            (None, Some(_)) => Credentials::in_container(ROOT_ID, ROOT_ID, Rc::default()),
+            (None, None) => Credentials::of_user(),
+        }
     }
 
     pub(super) fn umask(&self) -> u32 {
@@ -142,7 +146,13 @@ impl<'a> Caller<'a> {
     pub(crate) fn working_folder(&self) -> Rc<Entry> {
         match self.thread {
             Some(thread) => Rc::clone(&thread.process.state.borrow().directory),
-            None => self.kernel.files.data(),
+            None => {
+                let root = self.kernel.files.root();
+                let path =
+                    self.kernel.container.as_ref().map_or(DATA.as_ref(), |it| it.working_folder.as_os_str());
+                // The start of a command reports a missing folder.
+                self.resolve(&root, path, true).unwrap_or(root)
+            }
         }
     }
 

@@ -178,7 +178,12 @@ impl StoredFile {
     pub(crate) fn release_mirror(&self) -> bool {
         let Some(_guard) = self.inode.writing.try_lock() else { return false };
         self.collect_stores(WHOLE_FILE);
-        self.volume.mapped.0.borrow_mut().remove(&self.file.id());
+        let mut mirrors = self.volume.mapped.0.borrow_mut();
+        // The table and the caller hold it. A third holder is another machine that has mapped the file.
+        let is_held = |mirror| self.volume.is_shared && Rc::strong_count(mirror) > 2;
+        if !mirrors.get(&self.file.id()).is_some_and(is_held) {
+            mirrors.remove(&self.file.id());
+        }
         true
     }
 

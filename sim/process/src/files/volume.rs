@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::ops::RangeInclusive;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::path::PathBuf;
 use std::rc::{Rc, Weak};
 
 use contract::{Fs, FsError, NodeId};
@@ -21,8 +22,10 @@ use crate::observer::{Observation, Observer};
 pub(crate) mod device {
     /// `/dev/sda1`.
     pub(crate) const DISK: u64 = 0x801;
-    /// In the order of [`MEMORY_FOLDERS`](crate::files::MEMORY_FOLDERS).
-    pub(crate) const MEMORY: [u64; 3] = [4, 5, 6];
+    /// The first volume in memory.
+    pub(crate) const MEMORY: u64 = 4;
+    /// `/dev/sdb`, whose partitions are the shared volumes.
+    pub(crate) const SHARED: u64 = 0x810;
     /// `/proc`, `/sys` and `/dev`.
     pub(crate) const KERNEL: u64 = 2;
     /// Pipes, sockets and other things without a name.
@@ -36,9 +39,13 @@ pub(crate) struct Volume {
     pub(super) device: u64,
     pub(super) fs: SimFs,
     pub(super) mapped: MappedFiles,
+    /// Whether several machines use it.
+    pub(super) is_shared: bool,
     medium: Medium,
     /// The inodes in use, by the numbers of their files. All hard links must meet the same locks.
     inodes: RefCell<BTreeMap<u64, Weak<Inode>>>,
+    /// The same for the files of a shared volume that are not copied up, by their paths in the base.
+    base_inodes: RefCell<BTreeMap<PathBuf, Weak<Inode>>>,
 }
 
 enum Medium {
@@ -89,7 +96,15 @@ fn guest_name(stored: &str) -> OsString {
 
 impl Volume {
     pub(super) fn on_disk(fs: SimFs, observer: Observer, mapped: MappedFiles) -> Self {
-        Self { device: device::DISK, fs, mapped, medium: Medium::Disk(observer), inodes: RefCell::default() }
+        Self {
+            device: device::DISK,
+            fs,
+            mapped,
+            medium: Medium::Disk(observer),
+            is_shared: false,
+            inodes: RefCell::default(),
+            base_inodes: RefCell::default(),
+        }
     }
 
     pub(super) fn in_memory(device: u64) -> Self {
@@ -99,8 +114,14 @@ impl Volume {
             fs: world.fs(NodeId(1)),
             mapped: MappedFiles::default(),
             medium: Medium::Memory { _world: world },
+            is_shared: false,
             inodes: RefCell::default(),
+            base_inodes: RefCell::default(),
         }
+    }
+
+    pub(crate) fn shared(device: u64) -> Self {
+        Self { is_shared: true, ..Self::in_memory(device) }
     }
 
     pub(crate) fn is_disk(&self) -> bool {
@@ -137,6 +158,18 @@ impl Volume {
             self.register(id, &inode);
             inode
         })
+    }
+
+    pub(super) fn inode_of_base(self: &Rc<Self>, file: BaseFile) -> Rc<Inode> {
+        if !self.is_shared {
+            return Inode::of_base(self, file);
+        }
+        let mut inodes = self.base_inodes.borrow_mut();
+        let slot = inodes.entry(file.path.clone()).or_default();
+        let known = slot.upgrade().filter(|inode| matches!(inode.storage(), Storage::Base(_)));
+        let inode = known.unwrap_or_else(|| Inode::of_base(self, file));
+        *slot = Rc::downgrade(&inode);
+        inode
     }
 
     pub(super) fn register(&self, id: u64, inode: &Rc<Inode>) {

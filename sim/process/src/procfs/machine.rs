@@ -3,7 +3,7 @@
 use super::KernelFile;
 use crate::abi::SECOND;
 use crate::clock::TICK_NANOS;
-use crate::files::{MEMORY_FOLDERS, device};
+use crate::files::device;
 use crate::inotify::QUEUED_EVENTS_MAX;
 use crate::kernel::{Kernel, RELEASE};
 use crate::limits::THREADS_MAX;
@@ -64,7 +64,7 @@ const FILES: &[(&str, Line)] = &[
     ("/proc/version", |_| format!("Linux version {RELEASE} #1")),
     ("/proc/sys/fs/inotify/max_queued_events", |_| QUEUED_EVENTS_MAX.to_string()),
     ("/proc/sys/fs/nr_open", |_| DESCRIPTORS_MAX.to_string()),
-    ("/proc/sys/kernel/hostname", |kernel| kernel.files.base.host_names.of(&kernel.node)),
+    ("/proc/sys/kernel/hostname", |kernel| kernel.hosts.own_name()),
     ("/proc/sys/kernel/random/boot_id", |kernel| uuid(kernel.boot_id)),
     ("/proc/sys/kernel/random/uuid", |kernel| uuid(kernel.random.bytes())),
     ("/proc/sys/kernel/threads-max", |_| THREADS_MAX.to_string()),
@@ -150,17 +150,19 @@ fn statistics(kernel: &Kernel) -> String {
 
 struct Mount {
     source: &'static str,
-    folder: &'static str,
+    folder: String,
     kind: &'static str,
     device: u64,
 }
 
-fn all_mounts() -> impl Iterator<Item = Mount> {
-    let root = Mount { source: "/dev/sda1", folder: "/", kind: "ext4", device: device::DISK };
-    let of_kernel = [("proc", "/proc"), ("sysfs", "/sys"), ("tmpfs", "/dev")].map(|it| (it, device::KERNEL));
-    let in_memory = MEMORY_FOLDERS.map(|folder| ("tmpfs", folder)).into_iter().zip(device::MEMORY);
+fn all_mounts(kernel: &Kernel) -> impl Iterator<Item = Mount> {
+    let root = Mount { source: "/dev/sda1", folder: "/".to_owned(), kind: "ext4", device: device::DISK };
+    let of_kernel = [("proc", "/proc"), ("sysfs", "/sys"), ("tmpfs", "/dev")];
+    let of_kernel = of_kernel.map(|(kind, folder)| (kind, folder.to_owned(), device::KERNEL));
+    let in_memory =
+        kernel.files.other_devices().map(|(folder, device)| ("tmpfs", folder.display().to_string(), device));
     let others = of_kernel.into_iter().chain(in_memory);
-    [root].into_iter().chain(others.map(|((kind, folder), device)| Mount {
+    [root].into_iter().chain(others.map(|(kind, folder, device)| Mount {
         source: kind,
         folder,
         kind,
@@ -168,15 +170,15 @@ fn all_mounts() -> impl Iterator<Item = Mount> {
     }))
 }
 
-pub(super) fn mounts() -> String {
-    all_mounts()
+pub(super) fn mounts(kernel: &Kernel) -> String {
+    all_mounts(kernel)
         .map(|Mount { source, folder, kind, .. }| format!("{source} {folder} {kind} rw,noatime 0 0\n"))
         .collect()
 }
 
-pub(super) fn mount_details() -> String {
+pub(super) fn mount_details(kernel: &Kernel) -> String {
     let line = |(id, Mount { source, folder, kind, device })| {
         format!("{id} 1 {}:{} / {folder} rw,noatime - {kind} {source} rw\n", device >> 8, device & 0xff)
     };
-    (1..).zip(all_mounts()).map(line).collect()
+    (1..).zip(all_mounts(kernel)).map(line).collect()
 }

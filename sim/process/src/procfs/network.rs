@@ -123,7 +123,7 @@ fn devices(kernel: &Kernel) -> String {
         "|bytes    packets errs drop fifo colls carrier compressed\n",
     )
     .to_owned();
-    for interface in Interface::all(&kernel.node) {
+    for interface in Interface::all(&kernel.hosts) {
         text += &format!("{:>6}:{}\n", interface.name, "       0".repeat(COUNTERS));
     }
     text
@@ -133,7 +133,7 @@ fn devices(kernel: &Kernel) -> String {
 fn routes(kernel: &Kernel) -> String {
     let mut text =
         "Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT\n".to_owned();
-    for interface in Interface::all(&kernel.node).iter().filter(|it| !it.is_loopback()) {
+    for interface in Interface::all(&kernel.hosts).iter().filter(|it| !it.is_loopback()) {
         let network = hexadecimal((interface.address & Interface::NETMASK).into());
         let mask = hexadecimal(Interface::NETMASK.into());
         text += &format!("{}\t{network}\t00000000\t0001\t0\t0\t0\t{mask}\t0\t0\t0\n", interface.name);

@@ -41,8 +41,8 @@ const FILES: [(&str, Render); 14] = [
     ("maps", |task, kernel| {
         task.regions().iter().map(|it| line_of_map(kernel, it)).collect::<String>().into()
     }),
-    ("mountinfo", |_, _| machine::mount_details().into()),
-    ("mounts", |_, _| machine::mounts().into()),
+    ("mountinfo", |_, kernel| machine::mount_details(kernel).into()),
+    ("mounts", |_, kernel| machine::mounts(kernel).into()),
     ("oom_score_adj", |_, _| b"0\n".to_vec()),
     ("smaps", |task, kernel| task.map_details(kernel).into()),
     ("stat", |task, kernel| task.stat(kernel).into()),
@@ -266,7 +266,7 @@ impl Task {
             ("TracerPid", "0".to_owned()),
             ("Uid", ids(state.credentials.user)),
             ("Gid", ids(state.credentials.group)),
-            ("Groups", String::new()),
+            ("Groups", state.credentials.groups.iter().map(|group| format!("{group} ")).collect()),
             ("NSpid", self.id.to_string()),
             ("VmPeak", size(self.virtual_bytes())),
             ("VmSize", size(self.virtual_bytes())),
@@ -279,7 +279,7 @@ impl Task {
             ("SigBlk", set(blocked)),
             ("SigIgn", set(ignored)),
             ("SigCgt", set(handled)),
-            ("CapEff", set(0)),
+            ("CapEff", set(state.credentials.capabilities.effective)),
             ("Cpus_allowed_list", machine::core_range(kernel)),
             ("voluntary_ctxt_switches", "0".to_owned()),
             ("nonvoluntary_ctxt_switches", "0".to_owned()),

@@ -74,7 +74,8 @@ impl Endpoint {
     }
 
     /// An address as the guest sees it.
-    pub(super) fn name(&self, address: SocketAddr) -> SocketName {
+    pub(super) fn name(&self, mut address: SocketAddr) -> SocketName {
+        address.set_ip(self.ports.hosts.to_guest(address.ip()));
         SocketName::Internet(match address {
             SocketAddr::V4(it) if self.is_version_6 => (it.ip().to_ipv6_mapped(), it.port()).into(),
             _ => address,
@@ -84,7 +85,7 @@ impl Endpoint {
     fn address(&self, name: &SocketName) -> nix::Result<SocketAddr> {
         match name {
             SocketName::Internet(it) if self.is_version_6 || it.is_ipv4() => {
-                Ok((it.ip().to_canonical(), it.port()).into())
+                Ok((self.ports.hosts.to_network(it.ip().to_canonical()), it.port()).into())
             }
             _ => Err(Errno::EAFNOSUPPORT),
         }
@@ -96,7 +97,7 @@ impl Endpoint {
         if self.claim.borrow().is_some() || ip.is_ipv4() && is_only_version_6(options) {
             return Err(Errno::EINVAL);
         }
-        if !ip.is_unspecified() && !ip.is_loopback() && ip != self.ports.node.ip() {
+        if !ip.is_unspecified() && !ip.is_loopback() && ip != self.ports.hosts.node.ip() {
             return Err(Errno::EADDRNOTAVAIL);
         }
         // `::1` is the machine's only IPv6 address, so it stands for the wildcard that leaves out IPv4.
@@ -121,7 +122,7 @@ impl Endpoint {
             destination.set_ip(localhost_like(destination.ip()));
         }
         let to = destination.ip();
-        let node = &self.ports.node;
+        let node = &self.ports.hosts.node;
         let is_known = to.is_loopback() || node.machines().any(|machine| ip_of(machine) == to);
         if !is_known || to.is_ipv4() && is_only_version_6(options) {
             return Err(Errno::ENETUNREACH);

@@ -3,7 +3,8 @@
 use std::net::{IpAddr, Ipv4Addr};
 
 use nix::libc;
-use program::Node;
+
+use crate::hosts::Hosts;
 
 const LOOPBACK_INDEX: u32 = 1;
 const ETHERNET_INDEX: u32 = 2;
@@ -22,8 +23,10 @@ impl Interface {
     /// Both `127.0.0.0/8` and `10.0.0.0/8`.
     pub(crate) const NETMASK: Ipv4Addr = Ipv4Addr::new(255, 0, 0, 0);
 
-    pub(crate) fn all(node: &Node) -> [Self; 2] {
-        let IpAddr::V4(own) = node.ip() else { unreachable!("a simulated machine has an IPv4 address") };
+    pub(crate) fn all(hosts: &Hosts) -> [Self; 2] {
+        let IpAddr::V4(own) = hosts.to_guest(hosts.node.ip()) else {
+            unreachable!("a simulated machine has an IPv4 address")
+        };
         let [first, second, third, fourth] = own.octets();
         let running = libc::IFF_UP | libc::IFF_RUNNING;
         let loopback = Self {

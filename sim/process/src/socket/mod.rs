@@ -25,7 +25,6 @@ use std::rc::Rc;
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
-use program::Node;
 
 pub(crate) use self::interfaces::Interface;
 pub(crate) use self::name::SocketName;
@@ -39,6 +38,7 @@ pub(crate) use self::unix::UnixSocket;
 use crate::changes::Changes;
 use crate::descriptor::Description;
 use crate::files::Caller;
+use crate::hosts::Hosts;
 
 /// `net.core.somaxconn`.
 pub(crate) const BACKLOG_MAX: usize = 4096;
@@ -53,10 +53,10 @@ pub(crate) struct Network {
 }
 
 impl Network {
-    pub(crate) fn new(node: &Node) -> Self {
+    pub(crate) fn new(hosts: &Rc<Hosts>) -> Self {
         Self {
-            tcp_ports: Rc::new(Ports::new(node)),
-            udp_ports: Rc::new(Ports::new(node)),
+            tcp_ports: Rc::new(Ports::new(hosts)),
+            udp_ports: Rc::new(Ports::new(hosts)),
             abstract_names: AbstractNames::default(),
         }
     }

@@ -168,7 +168,7 @@ impl Socket for NetlinkSocket {
         self.autobind(caller);
         // Linux drops what is no whole message (`netlink_rcv_skb` in `net/netlink/af_netlink.c`).
         if let Some((header, body)) = bytes.split_at_checked(size_of::<MessageHeader>()) {
-            let interfaces = Interface::all(&caller.kernel.node);
+            let interfaces = Interface::all(&caller.kernel.hosts);
             let answers = self.answer(bytemuck::pod_read_unaligned(header), body, &interfaces);
             self.answers.borrow_mut().extend(answers);
             self.common.changed();

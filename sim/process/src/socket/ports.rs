@@ -6,12 +6,12 @@ use std::net::{IpAddr, SocketAddr};
 use std::rc::Rc;
 
 use nix::errno::Errno;
-use program::Node;
 use rand::Rng as _;
 use rand_chacha::ChaCha8Rng;
 
 use super::EPHEMERAL_PORTS;
 use crate::abi::SECOND;
+use crate::hosts::Hosts;
 
 /// `TCP_TIMEWAIT_LEN` of `include/net/tcp.h`.
 const TIME_WAIT_NANOS: u64 = 60 * SECOND;
@@ -50,14 +50,14 @@ impl Claim {
 
 /// The ports of one protocol.
 pub(super) struct Ports {
-    pub(super) node: Node,
+    pub(super) hosts: Rc<Hosts>,
     claims: RefCell<BTreeMap<u16, Vec<Rc<Claim>>>>,
     random: RefCell<ChaCha8Rng>,
 }
 
 impl Ports {
-    pub(super) fn new(node: &Node) -> Self {
-        Self { node: node.clone(), claims: RefCell::default(), random: RefCell::new(node.rng()) }
+    pub(super) fn new(hosts: &Rc<Hosts>) -> Self {
+        Self { hosts: Rc::clone(hosts), claims: RefCell::default(), random: RefCell::new(hosts.node.rng()) }
     }
 
     fn has_claim(&self, port: u16, condition: impl Fn(&Rc<Claim>) -> bool) -> bool {
@@ -65,7 +65,7 @@ impl Ports {
     }
 
     fn lasts(&self, claim: &Rc<Claim>) -> bool {
-        claim.is_held() || self.node.clock().0 < claim.waits_until.get()
+        claim.is_held() || self.hosts.node.clock().0 < claim.waits_until.get()
     }
 
     /// The first port from a random start that no socket holds (RFC 6056, section 3.3.1).
@@ -115,6 +115,6 @@ impl Ports {
     }
 
     pub(super) fn begin_time_wait(&self, claim: &Claim) {
-        claim.waits_until.set(self.node.clock().0 + TIME_WAIT_NANOS);
+        claim.waits_until.set(self.hosts.node.clock().0 + TIME_WAIT_NANOS);
     }
 }

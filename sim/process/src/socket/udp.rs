@@ -39,7 +39,7 @@ impl UdpSocket {
 
     /// The ancillary data that the options ask for (ip(7), ipv6(7)).
     fn ancillary(&self, sender: IpAddr) -> Vec<Ancillary> {
-        let own = self.endpoint.ports.node.ip();
+        let own = self.endpoint.ports.hosts.node.ip();
         // A datagram does not keep its destination. At a wildcard, it is the address that the sender most likely used.
         let destination = match self.endpoint.local.get().ip() {
             ip if !ip.is_unspecified() => ip,
@@ -47,6 +47,7 @@ impl UdpSocket {
             _ if sender.is_loopback() => Ipv4Addr::LOCALHOST.into(),
             _ => own,
         };
+        let destination = self.endpoint.ports.hosts.to_guest(destination);
         let index = Interface::index_for(destination);
         let mut list = Vec::new();
         let mut add = |level, option, kind, parts: &[&[u8]]| {

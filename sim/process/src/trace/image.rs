@@ -19,6 +19,7 @@ use syscalls::Sysno;
 use super::Tracee;
 use super::elf::{self, FileHeader, Segment, SegmentHeader};
 use crate::abi::PAGE_BYTES;
+use crate::credentials::Ids;
 
 /// The address of a position-independent program without randomisation (`ELF_ET_DYN_BASE`).
 const PROGRAM_BASE: u64 = 0x5555_5555_4000;
@@ -36,6 +37,8 @@ pub(crate) struct Image<'a> {
     pub(crate) prefix: &'a [OsString],
     /// Its `AT_RANDOM`.
     pub(crate) random: [u8; 16],
+    pub(crate) user: Ids,
+    pub(crate) group: Ids,
 }
 
 /// The addresses of an image in its process.

@@ -18,7 +18,6 @@ use super::image::{Image, Placement};
 use super::page::{PAGE_ADDRESS, VDSO_AT};
 use super::{Tracee, cpuid};
 use crate::abi::{PAGE_BYTES, Ptr};
-use crate::credentials::USER_ID;
 
 const PLATFORM: &[u8] = b"x86_64\0";
 /// The frame of a signal holds the host's registers. With AVX-512 it takes 3 632 bytes.
@@ -46,7 +45,8 @@ impl Tracee {
         let texts_at = words[1..].iter().copied().find(|address| *address != 0).unwrap_or(path_at);
         let data = [&image.random, PLATFORM].concat();
         let data_at = texts_at - data.len() as u64;
-        let vector = auxiliary_vector(placement, path_at, data_at, data_at + image.random.len() as u64);
+        let vector =
+            auxiliary_vector(image, placement, path_at, data_at, data_at + image.random.len() as u64);
         let table: Vec<u8> = [cast_slice(&words), cast_slice(&vector)].concat();
         // The ABI aligns the stack pointer to 16 bytes.
         let new = (data_at - table.len() as u64) & !15;
@@ -79,7 +79,14 @@ impl Tracee {
 }
 
 /// The entries of Linux 6.1, in its order.
-fn auxiliary_vector(placement: &Placement, path: u64, random: u64, platform: u64) -> Vec<AuxiliaryValue> {
+fn auxiliary_vector(
+    image: &Image<'_>,
+    placement: &Placement,
+    path: u64,
+    random: u64,
+    platform: u64,
+) -> Vec<AuxiliaryValue> {
+    let Image { user, group, .. } = image;
     let entries = [
         (libc::AT_SYSINFO_EHDR, PAGE_ADDRESS + VDSO_AT),
         (libc::AT_MINSIGSTKSZ, SIGNAL_FRAME_BYTES_MAX),
@@ -92,11 +99,11 @@ fn auxiliary_vector(placement: &Placement, path: u64, random: u64, platform: u64
         (libc::AT_BASE, placement.loader_bias),
         (libc::AT_FLAGS, 0),
         (libc::AT_ENTRY, placement.program_entry),
-        (libc::AT_UID, USER_ID.into()),
-        (libc::AT_EUID, USER_ID.into()),
-        (libc::AT_GID, USER_ID.into()),
-        (libc::AT_EGID, USER_ID.into()),
-        (libc::AT_SECURE, 0),
+        (libc::AT_UID, user.real.into()),
+        (libc::AT_EUID, user.effective.into()),
+        (libc::AT_GID, group.real.into()),
+        (libc::AT_EGID, group.effective.into()),
+        (libc::AT_SECURE, (user.real != user.effective || group.real != group.effective).into()),
         (libc::AT_RANDOM, random),
         (libc::AT_HWCAP2, 0),
         (libc::AT_EXECFN, path),

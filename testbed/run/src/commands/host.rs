@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
 
+use bundle::{EntryKind, Host};
 use process::{Command, DATA};
 
 use super::HostFacts;
 use crate::RunSpec;
 use crate::services::expansion::Expander;
+use crate::spec::VolumeSource;
 
 /// Supervises a tiny program.
 ///
@@ -40,7 +42,7 @@ pub fn missing_program(spec: &RunSpec) -> Option<String> {
     missing.map(|command| command.program)
 }
 
-/// The programs of a run, and the files among their arguments.
+/// The programs of a run, the files among their arguments, and those of its volumes.
 pub fn named_files(spec: &RunSpec) -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
     for command in host_commands(spec) {
@@ -48,7 +50,26 @@ pub fn named_files(spec: &RunSpec) -> BTreeSet<PathBuf> {
         let arguments = command.arguments.iter().map(PathBuf::from);
         files.extend(arguments.filter(|path| path.is_absolute() && path.is_file()));
     }
+    for commands in spec.system.commands.iter() {
+        for volume in commands.containers().flat_map(|container| &container.volumes) {
+            if let VolumeSource::Host(path) = commands.resolved_source(volume) {
+                add_files(&commands.host, path, &mut files);
+            }
+        }
+    }
     files
+}
+
+fn add_files(host: &Host, path: PathBuf, files: &mut BTreeSet<PathBuf>) {
+    match host.status(&path).map(|status| status.kind) {
+        Ok(EntryKind::File) => _ = files.insert(path),
+        Ok(EntryKind::Folder) => {
+            for (name, _) in host.list(&path).unwrap_or_default() {
+                add_files(host, path.join(name), files);
+            }
+        }
+        _ => {}
+    }
 }
 
 /// Each command of a run, with the paths of the host.

@@ -18,6 +18,7 @@ use crate::programs::{self, States, Testbed};
 use crate::protocol::{self, Protocol};
 use crate::report::limit::{Ask, Unfinished};
 use crate::report::{Ending, GuestReport, RunWarning};
+use crate::services::containers;
 use crate::services::deployment::Deployment;
 use crate::services::expansion::Expander;
 use crate::services::lifecycle::Lifecycle;
@@ -75,6 +76,7 @@ fn supervise(
     let records = Rc::clone(&harness.records);
     let deployment = Rc::new(Deployment {
         expander: Expander::new(spec, commands),
+        containers: containers::of_run(commands),
         world: Rc::downgrade(&world),
         traps: Rc::clone(&harness.traps),
         settings: spec.settings.clone(),

@@ -50,7 +50,11 @@ pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[Fired]) -> BT
         BTreeSet::from_iter(idle.into_iter().map(|name| RunWarning::IdleFault(name.to_owned())));
     warnings.extend(records.answers.silent_nodes().into_iter().map(RunWarning::SilentNode));
     warnings.extend(records.written.lacks_reads.then_some(RunWarning::NoReads));
-    let has_run = spec.system.commands.iter().flat_map(|it| &it.test).any(|test| !test.run.is_empty());
+    let has_run = spec
+        .system
+        .commands
+        .iter()
+        .any(|it| it.has_templates() || it.test.iter().any(|test| !test.run.is_empty()));
     let has_missed_faults = has_run && fired.iter().all(|it| it.action.is_none());
     warnings.extend(has_missed_faults.then_some(RunWarning::RunWithoutFaults));
     warnings

@@ -125,7 +125,7 @@ impl<O: Line> Transport<O> for PipeTransport<'_> {
             None => Rc::new(GuestMachine::boot(self.deployment, MappedFiles::default()).await),
         };
         self.machine = Some(Rc::clone(&machine));
-        let process = machine.start(&self.deployment.expander.command(self.command, node), true).await;
+        let process = machine.start(&self.deployment.expander.client_command(self.command, node), true).await;
         Ok(ClientProcess { machine, process, has_ended: false })
     }
 

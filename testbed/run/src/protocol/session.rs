@@ -4,11 +4,11 @@ use std::fmt::Display;
 
 use contract::NodeId;
 use contract::kv::{Op, Ret};
-use program::ip_of;
 
 use crate::client::{Client, Driver, Failure, NodeRing, Recordable, Turn};
 use crate::report::Ending;
 use crate::services::deployment::Deployment;
+use crate::services::template::Layout;
 use crate::workload::Workload;
 use crate::workload::calls::Call;
 
@@ -161,7 +161,8 @@ impl<O: SessionOperation, T: Transport<O>> SessionClient<'_, O, T> {
     fn node_at(&self, host: &str) -> Option<NodeId> {
         let mut nodes = self.nodes.all().iter().copied();
         nodes.find(|node| {
-            host == self.deployment.expander.names.of(*node) || host.parse() == Ok(ip_of((*node).into()))
+            host == self.deployment.expander.names.of(*node)
+                || host.parse() == Ok(self.deployment.expander.address(*node))
         })
     }
 

@@ -18,6 +18,7 @@ const DETAILS_CHARACTERS_MAX: usize = 1000;
 
 /// A record has one key. The others are events, guidance and facts about the SDK, which change no verdict.
 const ASSERTION_KEY: &str = "antithesis_assert";
+const SETUP_KEY: &str = "antithesis_setup";
 
 #[derive(Deserialize)]
 struct Assertion {
@@ -107,6 +108,12 @@ impl Deployment {
     ) {
         let read = |record: Value| match record.get(ASSERTION_KEY) {
             Some(fields) => self.read_assertion(machine, fields),
+            None if record[SETUP_KEY]["status"] == "complete" && self.awaits_setup_complete() => {
+                self.output.mark(self.now(), machine, "completes the setup".to_owned());
+                self.lifecycle.is_setup_complete.set(true);
+                self.announce();
+                Ok(())
+            }
             None => Ok(()),
         };
         if let Err(why) =

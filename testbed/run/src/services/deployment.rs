@@ -7,12 +7,13 @@ use std::path::Path;
 use std::rc::{Rc, Weak};
 
 use contract::{Address, NodeId, Time};
-use process::{Exit, Linux, MappedFiles};
+use process::{Container, Exit, Linux, MappedFiles};
 use program::Packet;
 use sim::code::{BusyLoop, FunctionCoverage};
 use sim::config::WorldSettings;
 use sim::{DiskEntry, World};
 
+use super::errands::Errand;
 use super::expansion::Expander;
 use super::gaps::GapLog;
 use super::lifecycle::{Lifecycle, NodeStatus};
@@ -26,6 +27,8 @@ use crate::report::{Ending, GuestReport, Violation};
 
 pub(crate) struct Deployment {
     pub(crate) expander: Expander,
+    /// The error names an image that cannot be read.
+    pub(crate) containers: Result<BTreeMap<NodeId, Container>, String>,
     /// The world's tasks hold this value. A strong reference would keep them, and their processes, alive for ever.
     pub(crate) world: Weak<World<Packet>>,
     pub(crate) traps: Rc<RefCell<CallTraps>>,
@@ -64,6 +67,7 @@ pub(crate) struct NodeState {
     /// The syncs that it has completed.
     pub(super) syncs: u64,
     pub(crate) status: NodeStatus,
+    pub(super) errands: Vec<Weak<Errand>>,
 }
 
 impl Deployment {

@@ -1,10 +1,12 @@
 //! Fills the templates of a run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, Ipv4Addr};
 use std::path::{Path, PathBuf};
 
-use contract::{Address, NodeId};
+use contract::{Address, ClientId, NodeId};
 use process::{Command, DATA, HERE, Project, SDK_FILE, SDK_FOLDER};
+use program::ip_of;
 use serde_json::Value;
 use timeline::NodeNames;
 
@@ -24,12 +26,30 @@ pub(crate) struct Expander {
     pub(crate) project: Project,
     pub(crate) commands: CommandSpec,
     pub(crate) names: NodeNames,
+    /// The addresses that differ from those of the simulated network.
+    pub(super) addresses: BTreeMap<Address, IpAddr>,
     services: Vec<Service>,
     nodes: u16,
     options: BTreeMap<String, String>,
     takes_assertions: bool,
     /// See [`RunSpec::extends_path`].
     path_folders: Vec<PathBuf>,
+}
+
+/// The addresses that services have chosen. A machine whose usual address is taken moves to `10.2.0.0/16`.
+fn fixed_addresses(spec: &RunSpec, commands: &CommandSpec) -> BTreeMap<Address, IpAddr> {
+    let chosen = commands
+        .placed_services()
+        .filter_map(|(service, nodes)| Some(((*nodes.first()?).into(), service.address?.into())));
+    let mut addresses: BTreeMap<Address, IpAddr> = chosen.collect();
+    let taken = BTreeSet::from_iter(addresses.values().copied());
+    let free = (Ipv4Addr::new(10, 2, 0, 1)..).map(IpAddr::V4).filter(|ip| !taken.contains(ip));
+    let nodes = (1..=spec.world.nodes).map(|number| Address::Node(NodeId(number)));
+    let machines = nodes.chain((1..=spec.world.clients).map(|number| ClientId(number).into()));
+    for (machine, ip) in machines.filter(|machine| taken.contains(&ip_of(*machine))).zip(free) {
+        addresses.entry(machine).or_insert(ip);
+    }
+    addresses
 }
 
 impl Expander {
@@ -40,6 +60,7 @@ impl Expander {
             project: Project::new(&commands.host, &commands.folder),
             commands: commands.clone(),
             names: commands.node_names(),
+            addresses: fixed_addresses(spec, commands),
             services: Service::all_of(commands),
             nodes: spec.world.nodes,
             options: options.map(|(key, value)| (key.clone(), text(value))).collect(),
@@ -76,20 +97,24 @@ impl Expander {
         folders
     }
 
-    /// Each command of the run, with the paths of the host.
+    /// Each command of the run outside the images, with the paths of the host.
     pub(crate) fn host_commands(&self) -> Vec<Command> {
         let on_host = |word: &String| self.project.host_path(word).display().to_string();
-        let operators = self.commands.operators.values().map(|operator| &operator.command);
-        let of_any_node = Vec::from_iter(operators.chain(&self.commands.client.command));
+        // An operator's command may be meant for an image.
+        let operators =
+            self.commands.operators.values().filter(|_| self.commands.containers().next().is_none());
+        let operators = Vec::from_iter(operators.map(|operator| &operator.command));
         let mut commands = Vec::new();
         for node in self.nodes() {
             let service = self.service(node);
             let processes = service.processes.iter().flat_map(|process| &process.versions);
             let of_test = self.commands.test_on(node).into_iter().flat_map(|test| test.commands());
-            for text in
-                processes.chain(service.rules.steps()).chain(of_test).chain(of_any_node.iter().copied())
+            let own = processes.chain(service.rules.steps()).chain(of_test).chain(operators.iter().copied());
+            let own =
+                own.filter(|_| self.commands.container(node).is_none()).map(|text| self.command(text, node));
+            for command in
+                own.chain(self.commands.client.command.iter().map(|text| self.client_command(text, node)))
             {
-                let command = self.command(text, node);
                 commands.push(Command::new(on_host(&command.program), command.arguments.iter().map(on_host)));
             }
         }
@@ -107,11 +132,15 @@ impl Expander {
             .expect("each node is a replica of a service")
     }
 
-    /// The host name of each named node, and then the name of its service.
+    /// The host name of each named node, and then its other names.
     pub(super) fn host_names(&self) -> BTreeMap<Address, Vec<String>> {
         let names = |(node, own): (NodeId, &String)| {
-            let shared = self.commands.replica(node).map(|(service, _)| service.name.clone());
-            (node.into(), [own.clone()].into_iter().chain(shared).collect())
+            let Some((service, _)) = self.commands.replica(node) else {
+                return (node.into(), vec![own.clone()]);
+            };
+            let all = service.hostname.iter().chain([own, &service.name]).chain(&service.aliases);
+            let mut seen = BTreeSet::new();
+            (node.into(), all.filter(|name| seen.insert(*name)).cloned().collect())
         };
         self.nodes().zip(self.names.all()).map(names).collect()
     }
@@ -148,11 +177,29 @@ impl Expander {
         files.map(move |(path, content)| (self.text(path, node, &[]), self.text(content, node, &[])))
     }
 
-    /// A command of a node, or of a client that talks to it. A word that names a file beside the scenario becomes that
-    /// file's path, because a guest starts in its own folder.
+    /// A command of a node.
     pub(crate) fn command(&self, text: &str, node: NodeId) -> Command {
+        let words = self.words(text, node);
+        let is_in_image = self.commands.container(node).is_some();
+        self.equipped(command_of(if is_in_image { words } else { self.with_paths(words, node) }), node)
+    }
+
+    /// A command of a client that talks to a node. It runs on the host's files, so an image's variables would not fit.
+    pub(crate) fn client_command(&self, text: &str, node: NodeId) -> Command {
+        let mut command = self.equipped(command_of(self.with_paths(self.words(text, node), node)), node);
+        if self.commands.container(node).is_some() {
+            command.environment.retain(|name, _| !self.service(node).environment.contains_key(name));
+        }
+        command
+    }
+
+    fn words(&self, text: &str, node: NodeId) -> Vec<String> {
         let template = Template::parse_command_with(text, &self.vocabulary()).expect(CHECKED);
-        let words = template.words(Bindings { node, layout: self, value: &|name| self.value(name) });
+        template.words(Bindings { node, layout: self, value: &|name| self.value(name) }).expect(CHECKED)
+    }
+
+    /// A word that names a file beside the scenario becomes that file's path, because a guest starts in its own folder.
+    fn with_paths(&self, words: Vec<String>, node: NodeId) -> Vec<String> {
         let own_files = Vec::from_iter(self.files(node).map(|(path, _)| Path::new(DATA).join(path)));
         let resolve = |(index, word): (usize, String)| {
             let beside = self.project.guest_path(&word);
@@ -166,23 +213,36 @@ impl Expander {
             let exists = is_path && (host.is_file(&on_host) || may_be_folder && host.is_folder(&on_host));
             if exists && !own_files.contains(&Path::new(DATA).join(&word)) { beside } else { word }
         };
-        let mut words = words.expect(CHECKED).into_iter().enumerate().map(resolve);
-        self.equipped(Command::new(words.next().expect("a command has at least one word"), words), node)
+        words.into_iter().enumerate().map(resolve).collect()
     }
 
     /// Gives a command the variables and the `PATH` of a node.
     pub(crate) fn equipped(&self, mut command: Command, node: NodeId) -> Command {
         let of_sdk = SDK_VARIABLES.into_iter().filter(|_| self.takes_assertions);
-        command.environment.extend(of_sdk.map(|(name, value)| (name.to_owned(), value.to_owned())));
+        let of_sdk = of_sdk.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        command.environment.extend(of_sdk.clone());
         for (name, value) in &self.service(node).environment {
             command.environment.insert(name.clone(), self.text(value, node, &[]));
+        }
+        // A harness may name a folder of its own for the SDKs, where their assertions would be lost.
+        if self.commands.container(node).is_some() {
+            command.environment.extend(of_sdk);
         }
         command.path_folders.clone_from(&self.path_folders);
         command
     }
 }
 
+fn command_of(words: Vec<String>) -> Command {
+    let (program, arguments) = words.split_first().expect("a command has at least one word");
+    Command::new(program, arguments)
+}
+
 impl Layout for Expander {
+    fn address(&self, node: NodeId) -> IpAddr {
+        self.addresses.get(&node.into()).copied().unwrap_or(ip_of(node.into()))
+    }
+
     fn number(&self, node: NodeId) -> u16 {
         self.commands.replica(node).map_or(node.0, |(_, number)| number)
     }

@@ -72,6 +72,8 @@ pub(crate) struct Lifecycle {
     changes: Changes,
     /// The services whose steps `once` have run.
     pub(super) formed: RefCell<BTreeSet<String>>,
+    /// Whether a guest has sent Antithesis's `setup_complete`.
+    pub(super) is_setup_complete: Cell<bool>,
     /// The nodes that need not recover.
     pub(crate) damaged: RefCell<Vec<NodeId>>,
     /// The task of an operator's command holds a strong reference, so a crash of its node ends the entry too.
@@ -84,6 +86,7 @@ impl Lifecycle {
             phase: Cell::new(if has_start_up { Phase::StartUp } else { Phase::Load }),
             changes: Changes::default(),
             formed: RefCell::default(),
+            is_setup_complete: Cell::new(false),
             damaged: RefCell::default(),
             operations: RefCell::default(),
         }
@@ -134,9 +137,13 @@ impl Deployment {
             || self.expander.commands.test_on(node).is_some()
     }
 
+    pub(super) fn awaits_setup_complete(&self) -> bool {
+        self.expander.commands.setup_within.is_some() && !self.lifecycle.is_setup_complete.get()
+    }
+
     /// Whether all nodes are settled, and no operator is at work.
     pub(crate) fn are_services_settled(&self) -> bool {
         let is_idle = self.lifecycle.operations.borrow().values().all(|task| task.strong_count() == 0);
-        is_idle && self.expander.nodes().all(|node| self.is_settled(node))
+        is_idle && !self.awaits_setup_complete() && self.expander.nodes().all(|node| self.is_settled(node))
     }
 }

@@ -19,8 +19,8 @@ use super::excerpt::Excerpt;
 use super::gaps::GAPS_MAX;
 use super::stalls::NewStall;
 use crate::nemesis::Wake;
-use crate::report::lasting;
 use crate::report::limit::{Exceeded, GuestResource};
+use crate::report::{Ending, lasting};
 
 /// A longer line of output counts as several.
 const LINE_BYTES_MAX: usize = 32 << 10;
@@ -62,11 +62,23 @@ impl GuestMachine {
         let buffers = RefCell::default();
         let observer =
             Rc::new(move |observation: Observation<'_>| observe(&observed, address, &buffers, observation));
-        let linux = Rc::new(or_end(deployment, address, Linux::boot(observer, mapped)).await);
+        let containers = match &deployment.containers {
+            Ok(containers) => containers,
+            Err(why) => {
+                deployment.end(Ending::BadInput(why.clone()));
+                pending().await
+            }
+        };
+        let booted = match Node::current().id().and_then(|node| containers.get(&node)) {
+            Some(container) => Linux::boot_container(observer, mapped, container.clone()),
+            None => Linux::boot(observer, mapped),
+        };
+        let linux = Rc::new(or_end(deployment, address, booted).await);
         linux.set_poll_slack(deployment.settings.poll_slack.unwrap_or_default());
         linux.set_size(deployment.settings.guest_cores, deployment.settings.guest_memory);
         linux.mount(deployment.expander.project.clone());
         linux.name_machines(deployment.expander.host_names());
+        linux.address_machines(deployment.expander.addresses.clone());
         for busy in &deployment.busy_loops {
             linux.yield_in(busy.clone());
         }
@@ -78,7 +90,7 @@ impl GuestMachine {
     }
 
     /// The machine of a node, if it has booted since its last crash.
-    pub(super) fn of_node(deployment: &Rc<Deployment>, node: NodeId) -> Option<Self> {
+    pub(crate) fn of_node(deployment: &Rc<Deployment>, node: NodeId) -> Option<Self> {
         let linux = deployment.node(node).linux.upgrade()?;
         Some(Self { linux, deployment: Rc::clone(deployment), address: node.into() })
     }
@@ -128,6 +140,7 @@ impl GuestMachine {
         command
             .arguments
             .iter()
+            .filter(|_| image_of(&self.deployment, self.address).is_none())
             .map(|word| self.deployment.expander.project.host_path(word))
             .filter(|path| path.is_absolute() && self.deployment.expander.commands.host.is_file(path))
             .for_each(|path| self.linux.reveal(&path));
@@ -200,13 +213,23 @@ pub(super) async fn await_last_lines() {
     sleep(Duration::from_micros(1)).await;
 }
 
+fn image_of(deployment: &Deployment, machine: Address) -> Option<&str> {
+    let Address::Node(node) = machine else { return None };
+    deployment.expander.commands.container(node).map(|container| container.image.as_str())
+}
+
 async fn or_end<T>(deployment: &Deployment, machine: Address, started: Result<T, StartError>) -> T {
-    let error = match started {
-        Ok(started) => return started,
-        Err(StartError::Host(error)) => error.raw_os_error(),
-        Err(_) => None,
-    };
-    deployment.end_at_limit(Exceeded::NotStarted { machine, error });
+    match (started, image_of(deployment, machine)) {
+        (Ok(started), _) => return started,
+        (Err(StartError::Host(error)), _) => {
+            deployment.end_at_limit(Exceeded::NotStarted { machine, error: error.raw_os_error() })
+        }
+        (Err(_), None) => deployment.end_at_limit(Exceeded::NotStarted { machine, error: None }),
+        (Err(error), Some(image)) => {
+            let name = deployment.expander.names.of(machine);
+            deployment.end(Ending::BadInput(format!("{name}, in the image {image}: {error}")));
+        }
+    }
     pending().await
 }
 

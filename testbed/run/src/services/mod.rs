@@ -17,7 +17,11 @@ pub(crate) mod template;
 #[cfg(supervises)]
 mod assertions;
 #[cfg(supervises)]
+pub(crate) mod containers;
+#[cfg(supervises)]
 pub(crate) mod deployment;
+#[cfg(supervises)]
+mod errands;
 #[cfg(supervises)]
 pub(crate) mod excerpt;
 #[cfg(supervises)]

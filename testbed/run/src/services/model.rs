@@ -32,6 +32,8 @@ pub(crate) struct Process {
     pub(crate) versions: Vec<String>,
     /// The words that follow them at the node's first start.
     first_flags: Option<String>,
+    /// It replaces the container's.
+    pub(crate) user: Option<String>,
     pub(crate) stage: Stage,
     pub(crate) on_exit: ExitPolicy,
     /// Whether the clients' protocol may take its standard input and output.
@@ -45,6 +47,8 @@ pub(crate) enum Stage {
     SetUp,
     /// At each boot, after the set-up.
     Serving,
+    /// At each boot, after those. Each process ends before the next starts.
+    PostStart,
 }
 
 impl Service {
@@ -83,6 +87,11 @@ impl Service {
             ..Process::server(versions)
         });
         processes.extend(beside.into_iter().map(|command| Process::server(vec![command])));
+        processes.extend(rules.post_start.iter().map(|hook| Process {
+            user: hook.user.clone(),
+            stage: Stage::PostStart,
+            ..Process::set_up(hook.command.clone())
+        }));
         Self { name, replicas, processes, environment, files, rules }
     }
 
@@ -117,6 +126,7 @@ impl Process {
         Self {
             versions,
             first_flags: None,
+            user: None,
             stage: Stage::Serving,
             on_exit: ExitPolicy::Never,
             is_main: false,

@@ -8,13 +8,13 @@ use std::time::Duration;
 
 use contract::{NodeId, Time};
 use futures::future::{Either, LocalBoxFuture, join_all, select, select_all};
-use process::{Command, Exit, StopSignal, is_in_memory};
+use process::{Command, Exit, StopSignal};
 use program::time::{sleep, timeout};
 
 use super::deployment::Deployment;
 use super::machine::{GuestMachine, GuestProcess, await_last_lines};
 use super::model::{Process, Stage};
-use super::readiness;
+use super::{errands, readiness};
 use crate::spec::{ExitPolicy, SignalName};
 
 /// The pause before a process starts again. It is systemd's default `RestartSec` (systemd.service(5)).
@@ -67,6 +67,11 @@ pub(crate) async fn run(
     for process in boot.processes(Stage::Serving) {
         boot.serve(process).await;
     }
+    boot.complete(Stage::PostStart).await?;
+    boot.note_start();
+    if deployment.expander.service(node).rules.has_templates {
+        drop(program::spawn(errands::serve(boot.machine.clone(), node)));
+    }
     if needs_probes {
         deployment.announce();
     }
@@ -109,13 +114,21 @@ impl<'a> Boot<'a> {
         let was_set_up = self.deployment.node(self.node).is_set_up;
         if was_set_up && !self.machine.linux.is_disk_empty().await {
             // A program may rewrite a file on its disk, so only the files in memory are written at each start.
-            return self.write_files(|path| is_in_memory(Path::new(path))).await;
+            return self.write_files(|path| self.machine.linux.is_in_memory(Path::new(path))).await;
         }
         let failed = |error: io::Error| format!("its disk failed during the set-up: {error}");
         self.deployment.node(self.node).is_set_up = false;
         self.machine.linux.erase_disk().await.map_err(failed)?;
         self.write_files(|_| true).await?;
-        for process in self.processes(Stage::SetUp) {
+        self.complete(Stage::SetUp).await?;
+        self.machine.linux.sync_disk().await.map_err(failed)?;
+        self.deployment.node(self.node).is_set_up = true;
+        Ok(())
+    }
+
+    /// Runs the processes of a stage in turn. Each must succeed.
+    async fn complete(&self, stage: Stage) -> Result<(), String> {
+        for process in self.processes(stage) {
             let running = self.start(process).await;
             // A process that reads its input would otherwise never end.
             running.guest.child.stdin.close();
@@ -124,12 +137,10 @@ impl<'a> Boot<'a> {
                 return Err(self.fail(&running, exit).await);
             }
         }
-        self.machine.linux.sync_disk().await.map_err(failed)?;
-        self.deployment.node(self.node).is_set_up = true;
         Ok(())
     }
 
-    async fn write_files(&self, is_wanted: fn(&str) -> bool) -> Result<(), String> {
+    async fn write_files(&self, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
         for (path, content) in self.deployment.expander.files(self.node).filter(|(path, _)| is_wanted(path)) {
             let written = self.machine.linux.write_file(&path, content.as_bytes()).await;
             written.map_err(|error| format!("{path} was not written: {error}"))?;
@@ -139,8 +150,9 @@ impl<'a> Boot<'a> {
 
     async fn start(&self, process: &'a Process) -> RunningProcess<'a> {
         let is_first_start = !self.deployment.node(self.node).status.has_ever_run;
-        let command =
+        let mut command =
             self.deployment.expander.command(&process.command(self.version, is_first_start), self.node);
+        command.user.clone_from(&process.user);
         let guest = match self.console.clone().filter(|_| process.is_main) {
             Some(console) => console.start(self.node, &self.machine, &command).await,
             None => self.machine.start(&command, false).await,
@@ -151,6 +163,9 @@ impl<'a> Boot<'a> {
     async fn serve(&mut self, process: &'a Process) {
         let running = self.start(process).await;
         self.running.push(running);
+    }
+
+    fn note_start(&self) {
         let status = &mut self.deployment.node(self.node).status;
         status.is_running = !status.is_stopping;
         status.has_ever_run = true;
@@ -201,6 +216,7 @@ impl<'a> Boot<'a> {
         sleep(self.restart_pause).await;
         self.restart_pause = RESTART_PAUSE_MAX.min(self.restart_pause * 2);
         self.serve(ended.process).await;
+        self.note_start();
         self.deployment.announce();
     }
 

@@ -29,10 +29,12 @@ const BUSY_PROBES_MAX: u32 = 50;
 pub(super) async fn watch(machine: &GuestMachine, node: NodeId) {
     let deployment = &machine.deployment;
     if deployment.phase() == Phase::StartUp {
-        let after = &deployment.expander.service(node).rules.after;
-        let earlier =
-            Vec::from_iter(after.iter().flat_map(|name| deployment.expander.members(Some(name), node)));
-        deployment.until(|| earlier.iter().all(|node| deployment.health(*node) == Health::Healthy)).await;
+        let rules = &deployment.expander.service(node).rules;
+        let [healthy, started] = [&rules.after, &rules.after_start].map(|names| {
+            Vec::from_iter(names.iter().flat_map(|name| deployment.expander.members(Some(name), node)))
+        });
+        deployment.until(|| started.iter().all(|node| deployment.node(*node).status.has_ever_run)).await;
+        deployment.until(|| healthy.iter().all(|node| deployment.health(*node) == Health::Healthy)).await;
     }
     let prober = Watcher { machine: machine.clone(), node };
     drop(spawn(async move { prober.keep_probing().await }));
@@ -142,9 +144,25 @@ impl Watcher {
             let worst = self.peers().into_iter().min_by_key(|node| deployment.health(*node));
             return deployment.end(undecided(self.lateness(worst.unwrap_or(self.node), "")));
         }
+        if let Some(limit) = deployment.expander.commands.setup_within.filter(|_| self.node == NodeId(1)) {
+            self.await_setup(limit).await;
+        }
         deployment.until(|| deployment.phase() == Phase::Recovery).await;
         if !self.settles().await {
             deployment.end(Ending::Violation(self.lateness(self.node, " after the faults")));
+        }
+    }
+
+    async fn await_setup(&self, limit: Duration) {
+        let deployment = self.deployment();
+        if timeout(limit, deployment.until(|| !deployment.awaits_setup_complete())).await.is_err() {
+            let seconds = limit.as_secs_f64();
+            let what = format!(
+                "no service sent `setup_complete` within {seconds} s; raise `setup-within`, or set it to 0s to start without"
+            );
+            let mut violation = Violation::new("not-ready", what);
+            deployment.add_last_errors(None, &mut violation);
+            deployment.end(undecided(violation));
         }
     }
 
@@ -169,6 +187,15 @@ impl Watcher {
 }
 
 impl Deployment {
+    /// Adds the last error that each node has printed.
+    pub(crate) fn add_last_errors(&self, except: Option<NodeId>, violation: &mut Violation) {
+        for node in self.expander.nodes().filter(|node| Some(*node) != except) {
+            let name = self.expander.names.of(node);
+            let error = self.output.last_error(node.into());
+            violation.evidence.extend(error.map(|line| format!("the last error of {name}: {line}")));
+        }
+    }
+
     /// A node's failure to get ready, with its output.
     fn complaint_about(&self, node: NodeId, message: String) -> Violation {
         let service = &self.expander.service(node).name;

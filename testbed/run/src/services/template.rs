@@ -1,7 +1,10 @@
 //! Texts with placeholders: `{address}`, and `{nodes|,|{name}:80}` to join a pattern over the nodes. The name of a
 //! service in place of `nodes` joins it over that service's replicas.
 //!
-//! Only a name in braces is a placeholder, so JSON and `${VARIABLE}` stay as they are. `{{id}}` stands for `{id}`.
+//! Only a name in braces is a placeholder, so JSON and `${VARIABLE}` stay as they are. `{{id}}` stands for `{id}`, and
+//! `{{nodes|}}` for `{nodes|`.
+
+use std::net::IpAddr;
 
 use contract::NodeId;
 use program::ip_of;
@@ -90,6 +93,9 @@ pub(crate) trait Layout {
     /// The value of `{id}`.
     fn number(&self, node: NodeId) -> u16;
     fn name(&self, node: NodeId) -> String;
+    fn address(&self, node: NodeId) -> IpAddr {
+        ip_of(node.into())
+    }
     /// The replicas of a service, or else the nodes of the same kind as `own`.
     fn members(&self, service: Option<&str>, own: NodeId) -> Vec<NodeId>;
 }
@@ -176,6 +182,33 @@ impl Template {
         Ok(template)
     }
 
+    /// The template that gives exactly this text.
+    pub fn literal(text: &str) -> String {
+        let mut pieces = text.split('{');
+        let mut escaped = pieces.next().unwrap_or_default().to_owned();
+        for piece in pieces {
+            let opens = !escaped.ends_with('$');
+            escaped += &match (name_before(piece, "}"), name_before(piece, "|")) {
+                (Some(name), _) if opens => ["{{", name, "}", &piece[name.len()..]].concat(),
+                (_, Some(name)) if opens => ["{{", name, "|}}", &piece[name.len() + 1..]].concat(),
+                _ => ["{", piece].concat(),
+            };
+        }
+        escaped
+    }
+
+    /// The template of the command that has exactly these words.
+    pub fn of_words(words: &[String]) -> String {
+        let quoted = |word: &String| {
+            let is_plain = |letter: char| letter.is_alphanumeric() || "-_./:=,@+".contains(letter);
+            match !word.is_empty() && word.chars().all(is_plain) {
+                true => word.clone(),
+                false => format!("'{}'", word.replace('\'', "'\\''")),
+            }
+        };
+        Self::literal(&Vec::from_iter(words.iter().map(quoted)).join(" "))
+    }
+
     /// The placeholders that it uses, apart from [`NODE_PLACEHOLDERS`].
     pub fn placeholders(&self) -> Vec<String> {
         let mut names = Vec::new();
@@ -230,6 +263,11 @@ fn parts(rest: &mut &str, known: &Vocabulary<'_>, is_in_join: bool) -> Result<Ve
         {
             text += &format!("{{{name}}}");
             *rest = &rest[name.len() + 3..];
+        } else if let Some(name) =
+            rest.strip_prefix('{').filter(|_| opens).and_then(|inner| name_before(inner, "|}}"))
+        {
+            text += &format!("{{{name}|");
+            *rest = &rest[name.len() + 4..];
         } else if let Some(name) = name_before(rest, "}").filter(|_| opens) {
             if !NODE_PLACEHOLDERS.contains(&name) && !known.values.contains(&name) {
                 return Err(TemplateError::UnknownPlaceholder(name.to_owned()));
@@ -263,7 +301,7 @@ fn render(parts: &[Part], bindings: Bindings<'_>, value: &mut dyn FnMut(&str) ->
         Part::Placeholder(name) => match name.as_str() {
             "id" => bindings.layout.number(own).to_string(),
             "name" => bindings.layout.name(own),
-            "address" => ip_of(own.into()).to_string(),
+            "address" => bindings.layout.address(own).to_string(),
             other => value(other),
         },
         Part::Join { over, separator, pattern } => {
@@ -313,6 +351,21 @@ mod tests {
         assert_eq!(words(" "), Err(TemplateError::Empty));
         assert_eq!(words("run > log"), Err(TemplateError::ShellSyntax(">".to_owned())));
         assert_eq!(words("A=1 run"), Err(TemplateError::ShellSyntax("A=1".to_owned())));
+    }
+
+    #[test]
+    fn any_text_and_any_words_have_a_template() {
+        let pieces =
+            ["{", "}", "id", "{id}", "{nodes|", "|}}", " ", "'", "\"", "\\", "#", "$", "é", "\n", ""];
+        let rng = &mut rand_chacha::ChaCha8Rng::seed_from_u64(1);
+        for _ in 0..20_000 {
+            let text: String = (0..6).filter_map(|_| pieces.choose(rng).copied()).collect();
+            let literal = Template::parse(&Template::literal(&text), &[]);
+            assert_eq!(literal.map(|it| it.text(SECOND_OF_THREE)), Ok(text.clone()));
+            let words = vec!["run".to_owned(), text, String::new(), "&&".to_owned()];
+            let command = Template::parse_command(&Template::of_words(&words), &[]);
+            assert_eq!(command.and_then(|it| it.words(SECOND_OF_THREE)), Ok(words));
+        }
     }
 
     #[test]

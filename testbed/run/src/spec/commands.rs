@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
+use std::time::Duration;
 
 use bundle::Host;
 use serde::{Deserialize, Serialize};
@@ -38,6 +39,9 @@ pub struct CommandSpec {
     /// The operator's commands, by their names.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub operators: BTreeMap<String, OperatorSpec>,
+    /// The time within which a guest must send Antithesis's `setup_complete`. The load waits for that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub setup_within: Option<Duration>,
 }
 
 impl CommandSpec {
@@ -50,6 +54,11 @@ impl CommandSpec {
         let replicas =
             self.services.iter().flat_map(|it| [&it.usual].into_iter().chain(it.of_replicas.values()));
         [&self.usual].into_iter().chain(self.of_nodes.values()).chain(replicas)
+    }
+
+    /// Whether the test runs commands that the services hold.
+    pub fn has_templates(&self) -> bool {
+        self.services.iter().any(|service| service.has_templates)
     }
 
     /// The most versions that any node has.

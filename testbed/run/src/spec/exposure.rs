@@ -6,8 +6,8 @@ use contract::NodeId;
 use serde::{Deserialize, Serialize};
 use sim::code::CodePlace;
 
-use super::RunSpec;
 use super::plan::{Kind, origin};
+use super::{RunSpec, SparedPart};
 
 /// The keys of a fault that a released [`Action`](super::plan::Action) has no field for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -62,6 +62,7 @@ pub struct Exposure {
     nodes: u16,
     /// The replicas of spared services.
     spared: Vec<NodeId>,
+    spared_parts: BTreeMap<NodeId, SparedPart>,
     /// The test's machine, if only its network is exposed.
     spared_machine: Option<NodeId>,
     details: BTreeMap<String, FaultDetails>,
@@ -71,11 +72,18 @@ impl Exposure {
     /// The exposure of a run's nodes.
     pub fn of(spec: &RunSpec) -> Self {
         let commands = spec.system.commands.as_deref();
-        let services = commands.into_iter().flat_map(|commands| commands.placed_services());
+        let mut spared = Vec::new();
+        let mut spared_parts = BTreeMap::new();
+        for (service, nodes) in commands.into_iter().flat_map(|commands| commands.placed_services()) {
+            spared_parts.extend(nodes.iter().filter_map(|node| Some((*node, service.spared_part?))));
+            spared.extend(nodes.into_iter().filter(|_| service.is_spared));
+        }
         let test = commands.and_then(|commands| commands.test.as_ref());
+        spared.extend(test.filter(|test| test.is_idle()).map(|test| test.node));
         Self {
             nodes: spec.world.nodes,
-            spared: services.filter(|(service, _)| service.is_spared).flat_map(|(_, nodes)| nodes).collect(),
+            spared,
+            spared_parts,
             spared_machine: test.filter(|test| test.is_spared).map(|test| test.node),
             details: spec.fault_details.clone(),
         }
@@ -89,6 +97,7 @@ impl Exposure {
         // An operator's command breaks nothing, so it runs on a spared service too.
         nodes.retain(|node| kind == Kind::Operator || !self.spared.contains(node));
         nodes.retain(|node| kind.is_of_network() || self.spared_machine != Some(*node));
+        nodes.retain(|node| self.spared_parts.get(node).is_none_or(|part| !part.covers(kind)));
         nodes
     }
 

@@ -94,7 +94,8 @@ impl RunSpec {
         let Some(commands) = &self.system.commands else { return operators.next().is_none() };
         let replicas: u32 = commands.services.iter().map(|service| u32::from(service.replicas)).sum();
         let machines = replicas + u32::from(commands.test.is_some());
-        let mut named = commands.services.iter().flat_map(|it| &it.after).chain(&commands.client.service);
+        let awaited = commands.services.iter().flat_map(|it| it.after.iter().chain(&it.after_start));
+        let mut named = awaited.chain(&commands.client.service);
         commands.services.iter().all(|service| service.replicas > 0)
             && (replicas == 0 || machines == u32::from(self.world.nodes))
             && commands.fixed_nodes().is_none_or(|nodes| nodes == self.world.nodes)

@@ -6,6 +6,7 @@
 
 pub mod arrivals;
 mod commands;
+mod containers;
 mod engine;
 mod exposure;
 mod keys;
@@ -34,6 +35,7 @@ use sim::code::BusyLoop;
 use sim::config::{WorldConfig, WorldSettings};
 
 pub use self::commands::{ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
+pub use self::containers::{ContainerSpec, VolumeSource, VolumeSpec};
 pub use self::engine::EngineSpec;
 pub use self::exposure::{Exposure, FaultDetails, StallPlaces};
 pub use self::keys::{KeyAccess, KeyDistribution};
@@ -47,7 +49,7 @@ pub use self::protocols::ClientProtocol;
 pub use self::read_back::ReadBackSpec;
 pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
-pub use self::services::{ExitPolicy, OperatorSpec, Probe, ServiceSpec, SignalName};
+pub use self::services::{ExitPolicy, HookSpec, OperatorSpec, Probe, ServiceSpec, SignalName, SparedPart};
 pub use self::sql::SqlSpec;
 pub use self::test::TestSpec;
 use crate::measure::Expectation;

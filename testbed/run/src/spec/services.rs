@@ -1,11 +1,13 @@
 //! Named services, and their operator's commands. `docs/services.md` describes the scenario's keys.
 
 use std::collections::BTreeMap;
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::NodeCommands;
+use super::plan::Kind;
+use super::{ContainerSpec, NodeCommands};
 
 /// Nodes that have one name, and start together.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -39,6 +41,58 @@ pub struct ServiceSpec {
     pub is_spared: bool,
     /// Whether a minority of its replicas may lose their data.
     pub is_replicated: bool,
+    /// The part of its replicas that no fault targets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spared_part: Option<SparedPart>,
+    /// Its image. Without one, it sees the host's files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub container: Option<ContainerSpec>,
+    /// The host name of its replicas, in place of their own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub hostname: Option<String>,
+    /// Further names that resolve to its replicas.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aliases: Vec<String>,
+    /// The address of its only replica.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub address: Option<Ipv4Addr>,
+    /// The services that have started before this one first starts.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after_start: Vec<String>,
+    /// These run in order after each start of a replica.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub post_start: Vec<HookSpec>,
+    /// Whether the test runs the commands in its [`TEMPLATES`](Self::TEMPLATES).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_templates: bool,
+}
+
+/// The faults that leave a node alone.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+#[non_exhaustive]
+pub enum SparedPart {
+    /// Those of its processes, its disk and its clock.
+    Machine,
+    /// Those of its network.
+    Network,
+}
+
+impl SparedPart {
+    /// Whether faults of this kind are among them.
+    pub fn covers(self, kind: Kind) -> bool {
+        kind != Kind::Operator && kind.is_of_network() == (self == Self::Network)
+    }
+}
+
+/// A command that runs beside the main process, and must succeed.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct HookSpec {
+    /// The command.
+    pub command: String,
+    /// Its user, in place of the container's.
+    pub user: Option<String>,
 }
 
 impl ServiceSpec {
@@ -46,6 +100,8 @@ impl ServiceSpec {
     pub const READY_WITHIN: Duration = Duration::from_secs(60);
     /// The usual time for a graceful stop. It is that of `docker stop`.
     pub const STOP_TIMEOUT: Duration = Duration::from_secs(10);
+    /// The folder of an image that holds folders of test commands (Antithesis's manual, "Test commands").
+    pub const TEMPLATES: &str = "/opt/antithesis/test/v1";
 
     /// The commands of the replica with this number.
     pub fn of_replica(&self, number: u16) -> &NodeCommands {
@@ -54,7 +110,8 @@ impl ServiceSpec {
 
     /// Its commands beside those of its replicas.
     pub(crate) fn steps(&self) -> impl Iterator<Item = &String> {
-        self.once.iter().chain(&self.ready.command).chain(&self.healthy.command)
+        let hooks = self.post_start.iter().map(|hook| &hook.command);
+        self.once.iter().chain(hooks).chain(&self.ready.command).chain(&self.healthy.command)
     }
 
     /// The patterns of its probes.

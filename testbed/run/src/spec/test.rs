@@ -6,6 +6,8 @@ use std::time::Duration;
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
+use super::ContainerSpec;
+
 /// Commands that test the services, from a machine of their own.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -36,11 +38,22 @@ pub struct TestSpec {
     pub files: BTreeMap<String, String>,
     /// Whether faults strike only the machine's network.
     pub is_spared: bool,
+    /// The image of its machine. Without one, it sees the host's files.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub container: Option<ContainerSpec>,
+    /// The only template of the services that runs. Without it, each run draws one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub template: Option<String>,
 }
 
 impl TestSpec {
     /// The name of its machine.
     pub const NAME: &'static str = "test";
+
+    /// Whether its machine runs nothing, because all commands are those of the services' templates.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.commands().next().is_none() && self.folder.is_none()
+    }
 
     /// Its commands, without those of its folder.
     pub fn commands(&self) -> impl Iterator<Item = &String> {

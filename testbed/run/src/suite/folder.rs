@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::rc::Rc;
 
 use bundle::Host;
 use futures::future::{join, join_all};
@@ -10,8 +11,8 @@ use process::Command;
 use program::Node;
 use rand::seq::IndexedRandom;
 
-use super::Session;
 use super::step::Step;
+use super::{Session, templates};
 use crate::report::PropertyKind;
 use crate::services::deployment::Deployment;
 use crate::spec::TestSpec;
@@ -45,6 +46,16 @@ const PREFIXES: [(&str, Role); 7] = [
 ];
 const DRIVERS: [Role; 3] = [Role::ParallelDriver, Role::SerialDriver, Role::SingletonDriver];
 
+impl Role {
+    pub(super) fn of(name: &str) -> Option<Self> {
+        PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix)).map(|(_, role)| *role)
+    }
+
+    fn is_of_load(self) -> bool {
+        DRIVERS.contains(&self) || self == Self::Anytime
+    }
+}
+
 /// A folder that holds no test.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FolderError {
@@ -56,6 +67,8 @@ pub(crate) enum FolderError {
         "no file in {0} has a name that starts with parallel_driver_, serial_driver_, singleton_driver_ or anytime_"
     )]
     NoDriver(PathBuf),
+    #[error("no service holds the template `{}`; known: {}", .0, .1.join(", "))]
+    NoTemplate(String, Vec<String>),
 }
 
 /// The names of a folder's commands, in order. Other files are helpers.
@@ -65,18 +78,14 @@ fn list(host: &Host, folder: &Path) -> Result<Vec<(Role, String)>, FolderError> 
     for (name, _) in host.resolve(folder).and_then(|folder| host.list(&folder)).map_err(unreadable)? {
         let path = folder.join(&name);
         let name = name.to_string_lossy().into_owned();
-        let Some((_, role)) =
-            PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix) && host.is_file(&path))
-        else {
-            continue;
-        };
+        let Some(role) = Role::of(&name).filter(|_| host.is_file(&path)) else { continue };
         if !host.is_program(&path) {
             return Err(FolderError::NotExecutable(path));
         }
-        commands.push((*role, name));
+        commands.push((role, name));
     }
     commands.sort_by(|(_, one), (_, other)| one.cmp(other));
-    if !commands.iter().any(|(role, _)| DRIVERS.contains(role) || *role == Role::Anytime) {
+    if !commands.iter().any(|(role, _)| role.is_of_load()) {
         return Err(FolderError::NoDriver(folder.to_owned()));
     }
     Ok(commands)
@@ -91,16 +100,19 @@ pub fn check_test_folder(folder: &Path) -> Result<(), String> {
 }
 
 #[derive(Default)]
-pub(super) struct Folder(Vec<(Role, Step)>);
+pub(super) struct Folder(pub(super) Vec<(Role, Step)>);
 
 impl Folder {
-    pub(super) fn of_run(deployment: &Deployment, test: &TestSpec) -> Result<Self, FolderError> {
+    pub(super) fn of_run(deployment: &Rc<Deployment>, test: &TestSpec) -> Result<Self, FolderError> {
+        if deployment.expander.commands.has_templates() {
+            return templates::draw(deployment, test.template.as_ref());
+        }
         let Some(folder) = &test.folder else { return Ok(Self::default()) };
         let expander = &deployment.expander;
         let folder = expander.project.guest_path(folder);
         let step = |(role, name): (Role, String)| {
             let command = Command::new(format!("{folder}/{name}"), [""; 0]);
-            (role, Step::of_file(&name, expander.equipped(command, test.node)))
+            (role, Step::of_file(&name, expander.equipped(command, test.node), test.node))
         };
         Ok(Self(
             list(&expander.commands.host, &expander.project.host_path(&folder))?
@@ -108,6 +120,10 @@ impl Folder {
                 .map(step)
                 .collect(),
         ))
+    }
+
+    pub(super) fn has_load(&self) -> bool {
+        self.0.iter().any(|(role, _)| role.is_of_load())
     }
 
     /// Each command must succeed in some run of a sweep.
@@ -146,7 +162,7 @@ impl Session<'_> {
     pub(super) async fn drive(&self) {
         let drivers = &Drivers::default();
         let driving = async {
-            if let Some((Role::SingletonDriver, step)) = self.suite.folder.draw_with_role(&DRIVERS) {
+            if let Some((Role::SingletonDriver, step)) = self.suite.folder().draw_with_role(&DRIVERS) {
                 self.run(step, 1).await;
                 drivers.is_over.set(true);
             } else {
@@ -159,7 +175,7 @@ impl Session<'_> {
     async fn keep_driving(&self, copy: u16, drivers: &Drivers) {
         let suite = self.suite;
         while let Some((role, step)) =
-            suite.folder.draw_with_role(&[Role::ParallelDriver, Role::SerialDriver])
+            suite.folder().draw_with_role(&[Role::ParallelDriver, Role::SerialDriver])
         {
             suite.deployment.until(|| !drivers.is_reserved.get()).await;
             if *role == Role::SerialDriver {
@@ -184,7 +200,7 @@ impl Session<'_> {
     }
 
     async fn keep_checking(&self, drivers: &Drivers) {
-        while let Some(step) = self.suite.folder.draw(&[Role::Anytime]) {
+        while let Some(step) = self.suite.folder().draw(&[Role::Anytime]) {
             self.suite.pause().await;
             if drivers.is_over.get() || !self.suite.is_loading() {
                 return;

@@ -1,4 +1,4 @@
-//! The user's own test: commands on a machine of their own.
+//! The user's own test: commands on a machine of their own, or in the [templates] of the services.
 //!
 //! | Phase | Commands |
 //! |---|---|
@@ -11,8 +11,9 @@
 pub(crate) mod folder;
 mod history;
 mod step;
+mod templates;
 
-use std::cell::Cell;
+use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
 
 use futures::FutureExt;
@@ -50,7 +51,7 @@ pub(crate) enum Progress {
 pub(crate) struct Suite {
     deployment: Rc<Deployment>,
     spec: TestSpec,
-    folder: Folder,
+    folder: OnceCell<Folder>,
     history: Option<PrintedHistory>,
     has_clients: bool,
     /// Clients and a quiet tail need the whole budget.
@@ -60,7 +61,7 @@ pub(crate) struct Suite {
 
 /// The test during one boot of its machine.
 struct Session<'a> {
-    suite: &'a Suite,
+    suite: &'a Rc<Suite>,
     machine: GuestMachine,
 }
 
@@ -71,15 +72,11 @@ impl Suite {
         spec: &TestSpec,
         records: &SharedRecords,
     ) -> Self {
-        let folder = Folder::of_run(deployment, spec).unwrap_or_else(|error| {
-            deployment.ending.replace(Some(Ending::BadInput(error.to_string())));
-            Folder::default()
-        });
         let has_clients = run.world.clients > 0;
         Self {
             deployment: Rc::clone(deployment),
             spec: spec.clone(),
-            folder,
+            folder: OnceCell::new(),
             history: spec.history.as_ref().map(|_| PrintedHistory::new(records)),
             has_clients,
             may_end_load: !has_clients && run.checks.liveness.is_none() && run.expectations.is_empty(),
@@ -104,15 +101,29 @@ impl Suite {
         Ok(())
     }
 
+    fn has_folder(&self) -> bool {
+        self.spec.folder.is_some() || self.deployment.expander.commands.has_templates()
+    }
+
+    /// It is read when the services are first healthy.
+    fn folder(&self) -> &Folder {
+        self.folder.get_or_init(|| {
+            Folder::of_run(&self.deployment, &self.spec).unwrap_or_else(|error| {
+                self.deployment.end(Ending::BadInput(error.to_string()));
+                Folder::default()
+            })
+        })
+    }
+
     fn reach(&self, progress: Progress) {
         self.progress.set(progress);
         self.deployment.announce();
     }
 
     fn steps<'a>(&'a self, key: &'static str, texts: &'a [String]) -> impl Iterator<Item = Step> {
-        texts
-            .iter()
-            .map(move |text| Step::of_key(key, text, self.deployment.expander.command(text, self.spec.node)))
+        texts.iter().map(move |text| {
+            Step::of_key(key, text, self.deployment.expander.command(text, self.spec.node), self.spec.node)
+        })
     }
 
     fn is_loading(&self) -> bool {
@@ -126,8 +137,8 @@ impl Suite {
 
     /// Whether the commands that outlast the load may finish. Otherwise they are killed.
     fn is_patient(&self) -> bool {
-        if self.spec.folder.is_some() {
-            let has = |role| self.folder.steps(role).next().is_some();
+        if self.has_folder() {
+            let has = |role| self.folder().steps(role).next().is_some();
             return !has(Role::Eventually)
                 || has(Role::Finally) && Node::current().rng().random_bool(PATIENT_ENDS);
         }
@@ -140,8 +151,9 @@ impl Suite {
 impl Session<'_> {
     async fn prepare(&self) -> Result<(), String> {
         let suite = self.suite;
-        suite.folder.declare(&suite.deployment);
-        for step in suite.steps("first", &suite.spec.first).chain(suite.folder.draw(&[Role::First]).cloned())
+        suite.folder().declare(&suite.deployment);
+        for step in
+            suite.steps("first", &suite.spec.first).chain(suite.folder().draw(&[Role::First]).cloned())
         {
             self.run_in_time(&step).await;
         }
@@ -150,7 +162,7 @@ impl Session<'_> {
 
     /// Returns whether all commands of the load have ended by themselves.
     async fn load(&self) -> bool {
-        let Suite { deployment, spec, .. } = self.suite;
+        let Suite { deployment, spec, .. } = &**self.suite;
         let workers = self.workers();
         let is_idle = workers.is_empty();
         let recovery = deployment.until(|| !self.suite.is_loading()).boxed_local();
@@ -167,7 +179,7 @@ impl Session<'_> {
             return false;
         }
         let is_complete = timeout(spec.timeout, unfinished).await.is_ok();
-        if !is_complete && spec.folder.is_none() && !deployment.has_asserted.get() {
+        if !is_complete && !self.suite.has_folder() && !deployment.has_asserted.get() {
             let seconds = spec.timeout.as_secs_f64();
             deployment.end(Ending::Undecided(format!(
                 "`test.run` had not ended {seconds} s after the faults, and nothing else checks the run; add `test.finally`"
@@ -179,7 +191,7 @@ impl Session<'_> {
     /// The tasks of the load. Dropping one kills its process.
     fn workers(&self) -> Vec<LocalBoxFuture<'_, ()>> {
         let suite = self.suite;
-        if suite.spec.folder.is_some() {
+        if suite.has_folder() {
             return vec![self.drive().boxed_local()];
         }
         let copies = |step: Step| (1..=suite.spec.copies).map(move |copy| step.as_copy(copy));
@@ -199,8 +211,8 @@ impl Session<'_> {
 
     async fn conclude(&self, is_complete: bool) {
         let suite = self.suite;
-        let after_any_end = suite.folder.steps(Role::Eventually);
-        let after_own_ends = suite.folder.steps(Role::Finally).filter(|_| is_complete);
+        let after_any_end = suite.folder().steps(Role::Eventually);
+        let after_own_ends = suite.folder().steps(Role::Finally).filter(|_| is_complete);
         for step in
             after_any_end.chain(after_own_ends).cloned().chain(suite.steps("finally", &suite.spec.finally))
         {

@@ -3,6 +3,8 @@
 use std::future::pending;
 use std::rc::Rc;
 
+use contract::NodeId;
+use futures::FutureExt;
 use process::{Command, Exit};
 use program::spawn;
 use program::time::timeout;
@@ -10,7 +12,6 @@ use program::time::timeout;
 use super::Session;
 use super::history::HistoryWriter;
 use crate::report::{Ending, PropertyKind, Violation};
-use crate::services::deployment::Deployment;
 use crate::services::lifecycle::Phase;
 use crate::services::machine::{ANSWER_BYTES_MAX, GuestMachine, GuestProcess};
 use crate::services::readiness::undecided;
@@ -26,16 +27,18 @@ pub(super) struct Step {
     /// Its name in messages.
     text: String,
     command: Command,
+    /// The node on which it runs.
+    node: NodeId,
 }
 
 impl Step {
-    pub(super) fn of_key(key: &str, text: &str, command: Command) -> Self {
+    pub(super) fn of_key(key: &str, text: &str, command: Command, node: NodeId) -> Self {
         let text = shown(&Vec::from_iter(text.split_whitespace()).join(" "));
-        Self { name: key.to_owned(), text, command }
+        Self { name: key.to_owned(), text, command, node }
     }
 
-    pub(super) fn of_file(name: &str, command: Command) -> Self {
-        Self { name: shown(name), text: shown(name), command }
+    pub(super) fn of_file(name: &str, command: Command, node: NodeId) -> Self {
+        Self { name: shown(name), text: shown(name), command, node }
     }
 
     pub(super) fn as_copy(&self, number: u16) -> Self {
@@ -68,7 +71,29 @@ impl Drop for RunningStep<'_> {
 impl Session<'_> {
     /// Runs a command of the load. Its operations are those of the `worker`'s clients. A failure never returns.
     pub(super) async fn run(&self, step: &Step, worker: usize) {
-        let disk_errors = || self.suite.deployment.node(self.suite.spec.node).disk_errors;
+        self.dispatch(step, async move |session, step| session.run_here(step, worker).await).await;
+    }
+
+    /// Runs a command outside the load. A failure never returns.
+    pub(super) async fn run_in_time(&self, step: &Step) {
+        self.dispatch(step, async |session, step| session.run_here_in_time(step).await).await;
+    }
+
+    /// Calls `run` on the machine of a step.
+    async fn dispatch(&self, step: &Step, run: impl AsyncFnOnce(&Session<'_>, &Step) + 'static) {
+        let node = step.node;
+        if node == self.suite.spec.node {
+            return run(self, step).await;
+        }
+        let suite = Rc::clone(self.suite);
+        let step = step.clone();
+        let work =
+            |machine| async move { run(&Session { suite: &suite, machine }, &step).await }.boxed_local();
+        self.suite.deployment.run_on(node, Box::new(work)).await;
+    }
+
+    async fn run_here(&self, step: &Step, worker: usize) {
+        let disk_errors = || self.suite.deployment.node(step.node).disk_errors;
         let before = disk_errors();
         let mut running = self.start(step, worker).await;
         let exit = running.process.finish().await;
@@ -79,8 +104,7 @@ impl Session<'_> {
         }
     }
 
-    /// Runs a command outside the load. A failure never returns.
-    pub(super) async fn run_in_time(&self, step: &Step) {
+    async fn run_here_in_time(&self, step: &Step) {
         let mut running = self.start(step, 0).await;
         let limit = self.suite.spec.timeout;
         if let Ok(exit) = timeout(limit, running.process.finish()).await {
@@ -94,18 +118,14 @@ impl Session<'_> {
             deployment.end(undecided(violation));
         } else {
             deployment.evaluate(&step.property(), PropertyKind::Always, false);
-            deployment.fail(self.suite.spec.node.into(), violation);
+            deployment.fail(step.node.into(), violation);
         }
         pending().await
     }
 
     async fn start(&self, step: &Step, worker: usize) -> RunningStep<'_> {
         let deployment = Rc::clone(&self.suite.deployment);
-        deployment.output.mark(
-            deployment.now(),
-            self.suite.spec.node.into(),
-            format!("runs `{}`", step.text),
-        );
+        deployment.output.mark(deployment.now(), step.node.into(), format!("runs `{}`", step.text));
         let mut command = step.command.clone();
         // The times of a history are those of its lines, so these must not wait in a buffer.
         command.has_terminal = true;
@@ -140,7 +160,7 @@ impl Session<'_> {
         let reason = error.as_ref().map_or(String::new(), |(line, _)| format!(": {line}"));
         let message = format!("`{}` {exit}{reason}", step.text);
         let violation = self.violation(step, process, message, error.as_ref().map(|(_, gist)| gist.as_str()));
-        deployment.fail(self.suite.spec.node.into(), violation);
+        deployment.fail(step.node.into(), violation);
         pending().await
     }
 
@@ -155,13 +175,7 @@ impl Session<'_> {
         let mut violation = Violation::new("test", message).with_shape(shape);
         process.excerpt.borrow().add_to(&mut violation, "the command");
         // A request that fails has its cause in a server.
-        let Deployment { expander, output, .. } = &*self.suite.deployment;
-        for node in expander.nodes().filter(|node| *node != self.suite.spec.node) {
-            let error = output.last_error(node.into());
-            violation
-                .evidence
-                .extend(error.map(|line| format!("the last error of {}: {line}", expander.names.of(node))));
-        }
+        self.suite.deployment.add_last_errors(Some(step.node), &mut violation);
         violation
     }
 }

@@ -1,0 +1,111 @@
+//! A machine whose files are those of an image.
+
+use std::cell::Cell;
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use bundle::Host;
+
+use crate::changes::Changes;
+use crate::files::{Volume, device};
+
+/// The root and the user of a machine. Of the host it sees only its mounts.
+#[derive(Clone)]
+#[non_exhaustive]
+pub struct Container {
+    /// The files of the image.
+    pub image: Host,
+    /// The volumes.
+    pub mounts: Vec<Mount>,
+    /// `USER` or `USER:GROUP`, each a name or a number. Without it, commands run as root.
+    pub user: Option<String>,
+    /// Further groups of the user.
+    pub groups: Vec<String>,
+    /// The absolute folder in which commands start.
+    pub working_folder: PathBuf,
+}
+
+impl Container {
+    /// A container without volumes, whose commands start as root in `/`.
+    pub fn new(image: Host) -> Self {
+        Self { image, mounts: Vec::new(), user: None, groups: Vec::new(), working_folder: "/".into() }
+    }
+
+    pub(crate) fn shared_changes(&self) -> Option<Changes> {
+        self.mounts.iter().find_map(|mount| match &mount.source {
+            MountSource::Shared { volume, .. } => Some(volume.changes.clone()),
+            _ => None,
+        })
+    }
+}
+
+/// A volume at a path of a container.
+#[derive(Clone)]
+pub struct Mount {
+    pub(crate) source: MountSource,
+    pub(crate) target: PathBuf,
+    pub(crate) is_read_only: bool,
+}
+
+impl Mount {
+    /// A mount at an absolute path.
+    pub fn new(source: MountSource, target: PathBuf, is_read_only: bool) -> Self {
+        Self { source, target, is_read_only }
+    }
+}
+
+/// The place of a mount's files.
+#[derive(Clone)]
+#[non_exhaustive]
+pub enum MountSource {
+    /// The node's disk, over the origin.
+    Disk(Origin),
+    /// Memory that a restart empties.
+    Memory,
+    /// A folder that other machines see too.
+    Shared {
+        /// Its volume.
+        volume: SharedVolume,
+        /// Its relative path in that volume.
+        within: PathBuf,
+    },
+}
+
+/// The file or folder with which a volume starts. It never changes, and a missing one counts as an empty folder.
+#[derive(Clone)]
+pub struct Origin {
+    pub(crate) host: Host,
+    pub(crate) path: PathBuf,
+}
+
+impl Origin {
+    /// An absolute path of a host or an image.
+    pub fn new(host: &Host, path: &Path) -> Self {
+        Self { host: host.clone(), path: host.resolve_partly(path) }
+    }
+}
+
+/// Holds the volumes that the machines of one run share. It takes no time, and no fault strikes it.
+#[derive(Default)]
+pub struct SharedDisk {
+    /// All machines that use it wait here. So a lock, a pipe or a socket on a volume wakes those of other machines.
+    changes: Changes,
+    volumes: Cell<u64>,
+}
+
+impl SharedDisk {
+    /// A new volume over a folder.
+    pub fn add_volume(&self, origin: Origin) -> SharedVolume {
+        self.volumes.update(|count| count + 1);
+        let volume = Volume::shared(device::SHARED + self.volumes.get());
+        SharedVolume { volume: Rc::new(volume), origin, changes: self.changes.clone() }
+    }
+}
+
+/// A volume of a [`SharedDisk`].
+#[derive(Clone)]
+pub struct SharedVolume {
+    pub(crate) volume: Rc<Volume>,
+    pub(crate) origin: Origin,
+    changes: Changes,
+}

@@ -1,0 +1,124 @@
+//! The volumes of a machine, and their places in its tree.
+
+use std::path::{Path, PathBuf};
+use std::rc::Rc;
+
+use nix::errno::Errno;
+use sim::{Attributes, FileKind};
+
+use super::base::{Base, ImageBase};
+use super::volume::stored_child;
+use super::{DATA, Entry, MEMORY_FOLDERS, SDK_FOLDER, Volume, device};
+use crate::clock::EPOCH_NANOS;
+use crate::container::{Container, Mount, MountSource};
+
+/// The base shows the origins of shared volumes here, alike on each machine. `/proc` hides the folder from guests.
+const SHARED_ORIGINS: &str = "/proc/volumes";
+
+pub(super) struct MountPoint {
+    pub(super) path: PathBuf,
+    pub(super) volume: Rc<Volume>,
+    /// The path in the base that lies under the top.
+    underlay: PathBuf,
+    /// The path of the top on the volume.
+    top: String,
+    /// The folder below the top that is mounted.
+    within: PathBuf,
+    is_read_only: bool,
+}
+
+impl MountPoint {
+    fn new(path: &Path, volume: Rc<Volume>) -> Self {
+        Self {
+            path: path.to_owned(),
+            volume,
+            underlay: path.to_owned(),
+            top: String::new(),
+            within: PathBuf::new(),
+            is_read_only: false,
+        }
+    }
+
+    fn in_memory(path: &Path, index: usize) -> Self {
+        Self::new(path, Rc::new(Volume::in_memory(device::MEMORY + index as u64)))
+    }
+
+    pub(super) fn all_of_host(disk: &Rc<Volume>) -> Vec<Self> {
+        let in_memory =
+            MEMORY_FOLDERS.iter().enumerate().map(|(index, path)| Self::in_memory(path.as_ref(), index));
+        in_memory.chain([Self::new(DATA.as_ref(), Rc::clone(disk))]).collect()
+    }
+
+    /// Also adds the origins to the base. An outer mount comes before those within it.
+    pub(super) fn all_of_container(
+        container: &Container,
+        disk: &Rc<Volume>,
+        base: &mut ImageBase,
+    ) -> Vec<Self> {
+        let usual = ["/dev/shm", SDK_FOLDER].map(|path| Mount::new(MountSource::Memory, path.into(), false));
+        let mut mounts = [&usual[..], &container.mounts].concat();
+        for mount in mounts.iter_mut().filter(|mount| !mount.target.starts_with("/dev")) {
+            mount.target = container.image.resolve_partly(&mount.target);
+        }
+        mounts.sort_by(|one, other| one.target.cmp(&other.target));
+        let mut points: Vec<Self> = Vec::new();
+        for (index, Mount { source, target, is_read_only }) in mounts.into_iter().enumerate() {
+            let point = match source {
+                MountSource::Disk(origin) => {
+                    base.add_origin(&target, origin, is_read_only);
+                    // The root lies on the same disk. So a volume needs a mount point only within another.
+                    if !points.iter().any(|outer| target.starts_with(&outer.path)) {
+                        continue;
+                    }
+                    Self { top: format!("volume-{index}"), ..Self::new(&target, Rc::clone(disk)) }
+                }
+                MountSource::Memory => {
+                    base.add_empty_folder(&target);
+                    Self::in_memory(&target, index)
+                }
+                MountSource::Shared { volume, within } => {
+                    let underlay = Path::new(SHARED_ORIGINS).join(volume.volume.device.to_string());
+                    base.add_origin(&underlay, volume.origin, false);
+                    base.add_empty_folder(&target);
+                    Self { underlay, within, ..Self::new(&target, volume.volume) }
+                }
+            };
+            points.push(Self { is_read_only, ..point });
+        }
+        points
+    }
+
+    /// Fails if a file has taken the place of a folder on its way.
+    pub(super) fn attach(&self, root: &Rc<Entry>, base: &Base) -> nix::Result<()> {
+        let (above, name) = self.path.parent().zip(self.path.file_name()).ok_or(Errno::EINVAL)?;
+        let folder = descend(root, above, base)?;
+        let top = Entry::root(self.volume.top(base.find(&self.underlay)?, &self.top), &self.top);
+        let attached = descend(&top, &self.within, base).and_then(|shown| {
+            // A later copy could not reach the folders above it.
+            if self.volume.is_shared {
+                shown.copy_up(base)?;
+            }
+            folder.mount(name, Rc::clone(&shown.inode), &shown.stored_path(), self.is_read_only);
+            Ok(())
+        });
+        top.forget_descendants();
+        attached
+    }
+}
+
+/// Follows a path without links. Missing folders are made for root, as Docker makes them.
+fn descend(start: &Rc<Entry>, path: &Path, base: &Base) -> nix::Result<Rc<Entry>> {
+    let mut reached = Rc::clone(start);
+    for name in path.iter().filter(|name| *name != "/") {
+        if !reached.inode.is_folder() {
+            return Err(Errno::ENOTDIR);
+        }
+        if let (Err(Errno::ENOENT), Some(volume)) = (reached.child(base, name), &reached.inode.volume) {
+            reached.copy_up(base)?;
+            let attributes = Attributes::new(FileKind::Folder, 0o755, EPOCH_NANOS as i64);
+            volume.fs.make(&stored_child(&reached.stored_path(), name), attributes, &[]);
+        }
+        reached = reached.child(base, name)?;
+    }
+    Ok(reached)
+}

@@ -1,0 +1,118 @@
+//! Turns a Compose file and the configurations of images into keys of the scenario, before it is decoded.
+//!
+//! ```text
+//! the file, its row and `--set` → compose.rs → images.rs → harness.rs → the usual decoders
+//! ```
+//!
+//! Each step adds only keys that are still missing. A key keeps the span of its origin, so an error points into the
+//! Compose file. The result is also written as a text, which a replay can parse without any of those files.
+
+#[cfg(feature = "images")]
+mod compose;
+#[cfg(feature = "images")]
+mod harness;
+#[cfg(feature = "images")]
+mod images;
+#[cfg(feature = "images")]
+mod tree;
+
+use std::path::Path;
+
+use toml::de::DeTable;
+
+use super::decode::{OneOrMany, TableFields, WithSpan, section};
+use super::diagnostic::{ProblemList, SourceTexts, Span};
+
+/// The first line of a text that has all its imports, its row and its overrides.
+pub(super) const HEADER: &str = "# A resolved scenario of Seedbed.\n";
+
+section! {
+    Imports {
+        /// A Compose file. Its services are added, and keys in `[service.NAME]` replace theirs.
+        "compose" compose: Option<WithSpan<String>>,
+        /// Archives of `docker save`, or OCI layouts, that hold the images.
+        "images" archives: Option<WithSpan<OneOrMany>>,
+    }
+}
+
+impl Imports {
+    pub(super) fn keys() -> impl Iterator<Item = &'static str> {
+        Self::KEYS.iter().copied()
+    }
+
+    pub(super) fn read(fields: &TableFields<'_, '_>, problems: &mut ProblemList) -> Option<Self> {
+        fields.part(Self::KEYS, problems)
+    }
+
+    /// Reports the keys that no import has taken.
+    pub(super) fn refuse_unused(&self, problems: &mut ProblemList) {
+        for span in self.compose.iter().map(|it| &it.span).chain(self.archives.iter().map(|it| &it.span)) {
+            problems.add_with_help::<()>(
+                span.clone(),
+                "no service has an image",
+                "add `image` to a service, or leave this out",
+            );
+        }
+    }
+}
+
+/// Whether a scenario's file is a Compose file, by its name.
+pub fn is_compose(file: impl AsRef<Path>) -> bool {
+    file.as_ref()
+        .extension()
+        .is_some_and(|it| it.eq_ignore_ascii_case("yaml") || it.eq_ignore_ascii_case("yml"))
+}
+
+#[derive(Default)]
+pub(super) struct Imported {
+    /// The whole scenario, if anything was imported.
+    pub(super) text: Option<String>,
+    pub(super) warnings: Vec<(String, &'static str)>,
+}
+
+/// The place of the first key that needs an import.
+fn first_import(root: &DeTable<'_>, sources: &SourceTexts) -> Option<Span> {
+    let services =
+        root.get("service").and_then(|it| it.get_ref().as_table()).into_iter().flat_map(DeTable::values);
+    let image = services.chain(root.get("test")).find_map(|machine| machine.get_ref().get("image"));
+    is_compose(sources.file()).then_some(0..0).or(root.get("compose").or(image).map(|key| key.span()))
+}
+
+#[cfg(not(feature = "images"))]
+pub(super) fn resolve(
+    root: &mut DeTable<'_>,
+    sources: &mut SourceTexts,
+    problems: &mut ProblemList,
+) -> Imported {
+    if let Some(span) = first_import(root, sources) {
+        problems.add::<()>(span, "this build lacks the feature `images`");
+    }
+    Imported::default()
+}
+
+#[cfg(feature = "images")]
+pub(super) fn resolve(
+    root: &mut DeTable<'_>,
+    sources: &mut SourceTexts,
+    problems: &mut ProblemList,
+) -> Imported {
+    if first_import(root, sources).is_none() {
+        return Imported::default();
+    }
+    let mut importer =
+        Importer { folder: super::commands::folder_of(sources.file()), warnings: Vec::new(), problems };
+    importer.add_compose(root, sources);
+    if importer.problems.is_empty() {
+        let images = importer.add_images(root);
+        importer.add_harness(root, &images);
+    }
+    Imported { text: Some(HEADER.to_owned() + &tree::write(root)), warnings: importer.warnings }
+}
+
+#[cfg(feature = "images")]
+struct Importer<'a> {
+    /// The scenario's.
+    folder: std::path::PathBuf,
+    warnings: Vec<(String, &'static str)>,
+    problems: &'a mut ProblemList,
+}
