@@ -35,6 +35,8 @@ mod report;
 mod scalar;
 mod service;
 mod source;
+#[cfg(test)]
+mod tests;
 mod variables;
 mod words;
 mod yaml;

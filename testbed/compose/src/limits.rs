@@ -14,7 +14,7 @@ pub(crate) const ALIAS_BYTES: usize = 16 * MIB;
 /// Each copied value counts for this much beside its text.
 pub(crate) const NODE_BYTES: usize = 64;
 
-/// The total size of the variables' values and the env files. Each use counts.
+/// The total size of the variables' values, the env files, and the paths of configs and secrets. Each use counts.
 pub(crate) const VARIABLE_BYTES: usize = 16 * MIB;
 
 /// The characters that may be parsed again to accept loose indentation.
@@ -22,6 +22,9 @@ pub(crate) const REPARSED_CHARACTERS: usize = 4 * MIB;
 
 /// The problems that one pass reports. The same bound holds for warnings about single values.
 pub(crate) const PROBLEMS: usize = 50;
+
+/// The known words that all searches for "did you mean" may look at.
+pub(crate) const COMPARED_WORDS: usize = 20_000;
 
 /// The project's name. Each service with only `build` copies it.
 pub(crate) const NAME_BYTES: usize = 255;

@@ -131,6 +131,7 @@ fn file(node: &Node, section: &Section<'_>, folder: &str, context: &Context<'_>)
         name = node.require("source")?;
     }
     let path = section.find(name.text()?, &name.span)?.require("file")?;
+    context.variables.charge(path.text()?.len(), &path.span)?;
     let source = MountSource::Host(host_path(path.text()?, path, context)?);
     match node.get("target").unwrap_or(name).text()? {
         target if target.starts_with('/') => mount(node, source, target, true),

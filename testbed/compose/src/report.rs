@@ -1,6 +1,6 @@
 //! Collects problems and warnings, so that one pass reports several.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 
 use crate::{Span, limits};
@@ -39,11 +39,16 @@ pub(crate) struct Report {
     problems: RefCell<Vec<Problem>>,
     warnings: RefCell<Vec<Warning>>,
     ignored: RefCell<BTreeSet<String>>,
+    compared_words: Cell<usize>,
 }
 
 impl Report {
     pub(crate) fn refuse(&self, problem: Problem) {
-        push_new(&mut self.problems.borrow_mut(), problem);
+        let mut problems = self.problems.borrow_mut();
+        let is_same = |other: &Problem| other.span == problem.span && other.message == problem.message;
+        if problems.len() < limits::PROBLEMS && !problems.iter().any(is_same) {
+            problems.push(problem);
+        }
     }
 
     /// Records a failure, and lets the caller go on.
@@ -52,7 +57,10 @@ impl Report {
     }
 
     pub(crate) fn warn(&self, message: String, help: &'static str) {
-        push_new(&mut self.warnings.borrow_mut(), Warning { message, help });
+        let mut warnings = self.warnings.borrow_mut();
+        if warnings.len() < limits::PROBLEMS && warnings.iter().all(|other| other.message != message) {
+            warnings.push(Warning { message, help });
+        }
     }
 
     /// Adds to the one warning about settings without meaning here.
@@ -67,12 +75,14 @@ impl Report {
     /// A help text that offers the closest known word, if one is close.
     pub(crate) fn suggest<'a>(&self, word: &str, known: impl Iterator<Item = &'a str>) -> Option<String> {
         const WORD_BYTES_MAX: usize = 64;
-        // The comparison is quadratic, so skip it for long words and for problems that will be dropped.
-        if word.len() > WORD_BYTES_MAX || self.problems.borrow().len() == limits::PROBLEMS {
+        // The comparison is quadratic, and aliases can repeat a mistake thousands of times.
+        if word.len() > WORD_BYTES_MAX || self.compared_words.get() > limits::COMPARED_WORDS {
             return None;
         }
+        let known = Vec::from_iter(known);
+        self.compared_words.update(|count| count + known.len());
         let distance_max = word.len().div_ceil(4);
-        let similar = known.filter(|other| other.len().abs_diff(word.len()) <= distance_max);
+        let similar = known.into_iter().filter(|other| other.len().abs_diff(word.len()) <= distance_max);
         let (distance, closest) = similar.map(|other| (strsim::osa_distance(word, other), other)).min()?;
         (distance <= distance_max).then(|| format!("did you mean `{closest}`?"))
     }
@@ -94,11 +104,5 @@ impl Report {
             });
         }
         warnings
-    }
-}
-
-fn push_new<T: PartialEq>(findings: &mut Vec<T>, finding: T) {
-    if findings.len() < limits::PROBLEMS && !findings.contains(&finding) {
-        findings.push(finding);
     }
 }

@@ -22,19 +22,18 @@ pub(crate) fn events(text: &str) -> Result<Events, Problem> {
     }
     let characters = text.char_indices().skip_while(|(_, character)| *character == '\u{feff}').collect();
     let mut source = Source { characters, end: text.len() };
-    let mut first_problem = None;
+    let mut loose_line = None;
     let mut parsed = 0;
     loop {
         let error = match source.parse() {
             Ok(events) => return Ok(events),
             Err(error) => error,
         };
-        // An unclosed bracket or quote also looks like loose indentation, and the first error lies closest to it.
-        let problem = first_problem.get_or_insert_with(|| source.problem(&error));
         parsed += source.characters.len();
         if parsed > limits::REPARSED_CHARACTERS || source.indent(&error).is_none() {
-            return Err(problem.clone());
+            return Err(source.problem(&error, loose_line));
         }
+        loose_line.get_or_insert(error.marker().line());
     }
 }
 
@@ -60,10 +59,16 @@ impl Source {
         self.characters.get(marker.index()).map_or(self.end, |(offset, _)| *offset)
     }
 
-    fn problem(&self, error: &ScanError) -> Problem {
+    fn problem(&self, error: &ScanError, loose_line: Option<usize>) -> Problem {
         let offset = self.offset(*error.marker());
         let message = format!("invalid YAML: {}", error.info());
-        Problem::new(&(offset..offset), message, "check the indentation, quotes and brackets up to here")
+        // An unclosed bracket or quote looks like loose indentation at first, and fails only later.
+        let lines = loose_line.map_or("up to here".to_owned(), |line| format!("here, and near line {line}"));
+        Problem::new(
+            &(offset..offset),
+            message,
+            format!("check the indentation, quotes and brackets {lines}"),
+        )
     }
 
     /// Indents the lines that an error is about. Returns `None` for other kinds of errors.

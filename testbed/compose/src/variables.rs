@@ -22,6 +22,8 @@ pub(crate) struct Variables<'a> {
 
 impl Variables<'_> {
     pub(crate) fn get(&self, name: &str, span: &Span) -> Result<Option<String>, Problem> {
+        // A look-up copies the value, so make none beyond the limit.
+        self.charge(0, span)?;
         let value = (self.lookup)(name);
         self.charge(value.as_ref().map_or(0, String::len), span)?;
         Ok(value)
@@ -30,7 +32,10 @@ impl Variables<'_> {
     pub(crate) fn charge(&self, bytes: usize, span: &Span) -> Result<(), Problem> {
         self.used_bytes.set(self.used_bytes.get().saturating_add(bytes));
         if self.is_exhausted() {
-            let message = format!("variables expand to more than {} MiB", limits::VARIABLE_BYTES / MIB);
+            let message = format!(
+                "variables and other references expand to more than {} MiB",
+                limits::VARIABLE_BYTES / MIB
+            );
             return Err(Problem::new(span, message, "move long values into mounted files"));
         }
         Ok(())
