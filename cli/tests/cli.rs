@@ -19,6 +19,8 @@ mod fuzz;
 mod guests;
 mod histories;
 mod hunt;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "images"))]
+mod images;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod known;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]

@@ -61,11 +61,9 @@ impl TimelineEventConverter {
             Sight::Disk { node, access, file, path, offset, bytes, waits } => {
                 let disk = self.disk(node);
                 disk.queue += u32::from(waits);
-                let (path, queue, bytes) = (
-                    disk.path(file, &shown_path(timeline, path)),
-                    disk.queue,
-                    u32::try_from(bytes).unwrap_or(u32::MAX),
-                );
+                let path = disk.path(file, &shown_path(timeline, path));
+                let queue = disk.queue;
+                let bytes = u32::try_from(bytes).unwrap_or(u32::MAX);
                 if let (Some(guests), Address::Node(node)) = (&mut timeline.guests, node)
                     && access != Access::Read
                 {

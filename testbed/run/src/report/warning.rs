@@ -30,7 +30,7 @@ impl fmt::Display for RunWarning {
             Self::SilentNode(node) => write!(f, "{node} never answered a client"),
             Self::IdleFault(name) => write!(f, "the fault `{name}` never fired"),
             Self::NoReads => f.write_str("the workload has no reads, so a lost write cannot show"),
-            Self::RunWithoutFaults => f.write_str("no fault struck during `test.run`"),
+            Self::RunWithoutFaults => f.write_str("no fault struck during the test"),
             Self::NoStall => f.write_str("no thread stalled, because none came to a place for stalls"),
             Self::NoChecks => f.write_str("only exits were checked; add a [test], a client or assertions"),
         }

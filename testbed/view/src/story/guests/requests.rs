@@ -155,7 +155,8 @@ fn choose(timeline: &Timeline, subject: &Subject, all: &[Exchange<'_>]) -> BTree
 impl Exchange<'_> {
     /// A broadcast is no repetition: it goes to several receivers at once.
     fn repeats(&self, earlier: &Self) -> bool {
-        let (own, earlier) = (self.first, earlier.first);
+        let own = self.first;
+        let earlier = earlier.first;
         own.words == earlier.words
             && (own.to == earlier.to || own.from == earlier.from && own.at.since(earlier.at) > LATE)
     }
