@@ -68,7 +68,7 @@ pub(crate) fn counted(number: u64, what: &str) -> String {
     let noun = match what.strip_suffix("ty") {
         _ if number == 1 => what.to_owned(),
         Some(stem) => format!("{stem}ties"),
-        None if what.ends_with(['s', 'h']) => format!("{what}es"),
+        None if ["s", "sh", "ch"].iter().any(|end| what.ends_with(end)) => format!("{what}es"),
         None => format!("{what}s"),
     };
     format!("{} {noun}", count(number))

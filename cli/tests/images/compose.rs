@@ -12,7 +12,8 @@ fn services_start_in_order_and_have_their_names_and_addresses() {
 import _socket
 listener = _socket.socket(); listener.bind(('10.0.0.1', 80)); listener.listen()
 descriptor, (peer, _) = listener._accept()
-open(descriptor, 'w').write(peer + ' ' + _socket.gethostname())";
+open(descriptor, 'w').write(peer + ' ' + _socket.gethostname())
+listener._accept()";
     let check = r#"
 [ "$(xargs </log/order)" = "migrated hooked-0 healthy" ]
 for name in n1 boxed db.local; do getent hosts $name | grep '^10.0.0.1 '; done
@@ -48,6 +49,7 @@ fn mistakes_are_refused_at_their_line_with_a_remedy() {
         ("image: box\n    comand: x", &["compose.yaml:4:5", "`command`"][..]),
         ("image: other:1", &["compose.yaml:3:12", "docker save --output images.tar other:1"]),
         ("image: arm", &["is for linux/arm64", "--platform linux/amd64", "docker save"]),
+        ("image: box\n    command: --port=1", &["compose.yaml:4:14", "the image has no entry point"]),
         ("image: box", &["the image has no command"]),
         (
             "image: box\n    command: x\n    volumes: [/proc:/host]",
@@ -81,4 +83,19 @@ fn a_file_alone_gets_the_swarm_and_its_labels_spare_services() {
     assert!(faults("")[0]);
     assert_eq!(faults("--set swarm.on=1 --set swarm.kinds=['kill','pause']"), [true, false, false]);
     assert_eq!(faults("--set swarm.on=1 --set swarm.kinds=['slow-node']"), [true, false, true]);
+}
+
+#[test]
+fn a_health_check_may_be_late_and_slow_but_fails_once_its_container_has_ended() {
+    let Some(dir) = dir("health") else { return };
+    let server = "[ ! -e /check ] || exit 0\nsleep 1; cp /usr/bin/sleep /check; echo up >/proc/1/fd/1; exec sleep 1000";
+    TestImage::new().script("server", server).save(&dir, "box", json!({}));
+    let services = "  db: {image: box, command: /server, volumes: [TOOLS], healthcheck: {test: [CMD, /check, 7], timeout: 8s}}";
+    write(&dir, services, "fault = [{ kind = 'kill', at = '1s', restart-after = '1s' }]");
+    has(&dir.line("run s.toml").exits(1).out, &["after the faults: its process has exited with status 0"]);
+
+    let services = "
+  daemon: {image: box, command: \"setsid -f sh -c 'sleep 1; touch /log/alive'\", volumes: &all [TOOLS, ./log:/log]}
+  job: {image: box, command: \"sh -c 'sleep 2; [ ! -e /log/alive ]'\", volumes: *all}";
+    has(&run_job(&dir, services).exits(0).out, &["daemon-1 exited with status 0"]);
 }

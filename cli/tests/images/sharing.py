@@ -30,6 +30,6 @@ elif sys.argv[1] == "waiter":
     memory.close()
     began = time.time()
     fcntl.lockf(file, fcntl.LOCK_EX)
-    assert time.time() - began > 2.5, "the lock was free before the crash"
+    assert 2.5 < time.time() - began < 3.5, "the crash frees the lock, and not the restart a second later"
     assert file.read(1) == b"!"
     assert channel.recv(1) == b""

@@ -81,10 +81,26 @@ fn locks_mappings_and_sockets_cross_a_shared_volume_and_end_with_their_machine()
     command: sh -ec 'sleep 0.2; exec /usr/bin/python3 -S sharing.py waiter'
     volumes: *both
 volumes: {both: }";
-    // After the faults, the waiter must have ended.
-    let keys = "
-service.waiter.healthy.command = 'sh -c \"[ ! -e /proc/2 ] || [ ! -e /probed ] && touch /probed\"'
-fault = [{ kind = 'crash', at = '3s', target = 'holder', restart-after = '1s' }]";
+    let keys = "fault = [{ kind = 'crash', at = '3s', target = 'holder', restart-after = '1s' }]";
     write(&dir, services, keys);
-    dir.line("run s.toml").exits(0);
+    has(&dir.line("run s.toml").exits(0).out, &["waiter-1 exited with status 0"]);
+}
+
+#[test]
+fn a_volume_is_a_mount_point_and_a_fault_finds_its_files() {
+    let Some(dir) = dir("mount-points") else { return };
+    let server = r#"
+echo x | tee /outside /data/inner/file /one; sync
+if ln /outside /data/link || rm /one || mv /data /moved || mv /above /moved; then exit 2; fi
+exec sleep 100"#;
+    TestImage::new().script("server", server).save(&dir, "box", json!({}));
+    let services = "  db: {image: box, command: /server, volumes: [TOOLS, /data, /data/inner, ./typo:/above/own, ./store.py:/one]}";
+    write(
+        &dir,
+        services,
+        "faults = 'any'\nfault = [{ kind = 'lost-file', at = '1s', restart-after = '1s', files = '/data/inner/*' }]",
+    );
+    let output = dir.line("run s.toml").exits(0);
+    has(&output.out, &["/data/inner/file"]);
+    has(&output.err, &["the host lacks ./typo"]);
 }

@@ -84,7 +84,7 @@ pub enum StartError {
     #[error("there is no program `{0}`")]
     NoProgram(String),
     /// A container has this program, but cannot run it.
-    #[error("`{0}` cannot run: {1}; check its mode, its architecture, and its interpreter or loader")]
+    #[error("`{0}` cannot run: {1}; check its mode, architecture and loader, or its `#!` line and line ends")]
     BadProgram(String, io::Error),
     /// A container's working folder is none, or is closed to its user.
     #[error("the working folder {0} cannot be entered: {1}")]

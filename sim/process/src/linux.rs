@@ -280,6 +280,13 @@ impl Linux {
         }
     }
 
+    /// Kills all processes, as the end of a container's first process does (pid_namespaces(7)).
+    pub fn kill_all(&self) {
+        for process in self.0.all_processes() {
+            self.0.end_process(&process, Exit::Signal(libc::SIGKILL));
+        }
+    }
+
     /// Sends a signal to a command's first process, and to the others of its group.
     pub fn signal(&self, child: &Child, signal: StopSignal) {
         let number = match signal {

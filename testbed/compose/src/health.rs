@@ -16,10 +16,12 @@ pub(crate) fn read(node: &Node, report: &Report) -> Result<Located<HealthCheck>,
     let time = |key| fields.read(key, duration::read).filter(|time| !time.is_zero());
     let retries = fields.read("retries", |node| node.parse("a count", "write a whole number, such as 3"));
     let retries = retries.filter(|count| *count != 0).unwrap_or(RETRIES);
-    let attempt = time("interval").unwrap_or(INTERVAL).saturating_add(time("timeout").unwrap_or(TIMEOUT));
+    let timeout = time("timeout").unwrap_or(TIMEOUT);
+    let attempt = time("interval").unwrap_or(INTERVAL).saturating_add(timeout);
     let mut check = HealthCheck {
         command: None,
         is_disabled: fields.read("disable", Node::boolean).unwrap_or(false),
+        timeout,
         patience: attempt.saturating_mul(retries).saturating_add(time("start_period").unwrap_or_default()),
     };
     if let Some(test) = fields.get("test") {

@@ -135,6 +135,8 @@ pub struct HealthCheck {
     pub command: Option<Vec<String>>,
     /// Whether no check runs, not even the image's.
     pub is_disabled: bool,
+    /// The longest time for one check.
+    pub timeout: Duration,
     /// The longest time until the service is unhealthy: `start_period + retries × (interval + timeout)`, saturating.
     pub patience: Duration,
 }

@@ -100,7 +100,7 @@ impl Report {
         if !ignored.is_empty() {
             warnings.push(Warning {
                 message: format!("these settings have no effect in a simulation: {}", ignored.join(", ")),
-                help: "they can stay; all services run from saved images, and share one simulated network",
+                help: "they are ignored; all services run from saved images, and share one simulated network",
             });
         }
         warnings

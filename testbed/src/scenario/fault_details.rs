@@ -177,9 +177,13 @@ impl Resolver<'_> {
             } else if let Err(why) = FaultDetails::check_pattern(pattern) {
                 self.refuse(span, format!("this is no pattern of paths: {why}"), "for example \"db/*.wal\"");
             }
-            // The paths of a disk start at its root.
+            // The paths of a disk start at `/data`, but those of an image at `/`.
             let within = ["{data}/", "/data/"].iter().find_map(|root| pattern.strip_prefix(root));
-            details.files = Some(within.unwrap_or(pattern).to_owned());
+            let has_images = self.commands.is_some_and(|commands| commands.containers().next().is_some());
+            details.files = Some(match within {
+                Some(within) if has_images => format!("/data/{within}"),
+                within => within.unwrap_or(pattern).to_owned(),
+            });
         }
         let mut lists = Vec::from_iter(fault.target.as_mut().map(|targets| &mut targets.value.0));
         if let Some(PartitionGroups::Listed(groups)) = fault.groups.as_mut().map(|groups| &mut groups.value) {

@@ -10,7 +10,7 @@ use run::spec::{ExitPolicy, HookSpec, NodeCommands, Probe, ServiceSpec, SignalNa
 use super::commands::NodeOverrides;
 use super::containers::Container;
 use super::decode::{Decode, OneOrMany, TextTable, TomlValue, WithSpan, mismatch, section};
-use super::diagnostic::{ProblemList, suggest};
+use super::diagnostic::{ProblemList, nearest, suggest};
 use super::names::{RestartPolicies, Signals, ValidatedName};
 use super::target::Endpoint;
 use super::templates::TemplateReader;
@@ -106,6 +106,9 @@ section! {
         "command" command: Option<Text>,
         /// Whether its process must have exited with status 0. Such a job is spared from faults.
         "exit" exit: bool = "false",
+        /// Time for one connection or command, by default 5s.
+        #[schemars(with = "Option<String>")]
+        "timeout" timeout: Option<Duration>,
     }
 }
 
@@ -144,10 +147,14 @@ pub(super) fn arrange(services: &mut TextTable<Service>, problems: &mut ProblemL
             );
         }
         if service.command.is_none() {
+            // The table may be meant for a service of the Compose file.
+            let others = names.iter().copied().filter(|other| *other != name.value);
+            let guess =
+                nearest(&name.value, others).map(|meant| format!("did you mean the service `{meant}`?"));
             problems.add_with_help::<()>(
                 name.span.clone(),
                 "`command` is missing",
-                "give a `command` or an `image`",
+                guess.as_deref().unwrap_or("give a `command` or an `image`"),
             );
         }
         if let Some(address) = &service.address
@@ -244,7 +251,7 @@ impl TemplateReader<'_> {
         spec.once = self.optional_commands(given.once.as_ref());
         spec.healthy = given.healthy.as_ref().map(|given| self.probe(given)).unwrap_or_default();
         spec.ready_within = given.ready_within;
-        let is_job = spec.ready.has_exited || spec.healthy.has_exited;
+        let is_job = spec.is_job();
         spec.on_exit = match given.restart.text {
             "always" => ExitPolicy::RestartAlways,
             "on-failure" => ExitPolicy::RestartOnFailure,
@@ -315,6 +322,7 @@ impl TemplateReader<'_> {
         if probe == Probe::default() {
             self.refuse(span, "this names no condition", "give a `port`, a line of `output` or a `command`");
         }
+        probe.timeout = given.timeout;
         if let Some(port) = given.port.as_ref().filter(|port| port.value == 0) {
             self.refuse(&port.span, "no server listens on port 0", "give a port from 1 to 65535");
         }

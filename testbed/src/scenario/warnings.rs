@@ -1,5 +1,6 @@
 //! Keys that are valid, but with which a run tests less than its author thinks.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use run::spec::VolumeSource;
@@ -40,7 +41,19 @@ impl Scenario {
             _ => None,
         });
         let own = windows.chain(faults).chain(self.unheard_requests()).chain(self.shared_volumes());
-        self.import_warnings.iter().cloned().chain(own).collect()
+        self.import_warnings.iter().cloned().chain(own).chain(self.missing_volumes()).collect()
+    }
+
+    fn missing_volumes(&self) -> Option<(String, &'static str)> {
+        let commands = self.commands()?;
+        let volumes = commands.containers().flat_map(|container| &container.volumes);
+        let missing = BTreeSet::from_iter(volumes.filter_map(|volume| match &volume.source {
+            VolumeSource::Host(path) if !commands.folder.join(path).exists() => path.to_str(),
+            _ => None,
+        }));
+        let missing = Vec::from_iter(missing).join(", ");
+        (!missing.is_empty())
+            .then(|| (format!("the host lacks {missing}"), "such a volume starts as an empty folder"))
     }
 
     fn shared_volumes(&self) -> Option<(String, &'static str)> {

@@ -290,7 +290,7 @@ impl Entry {
             volume.fs.make(&self.stored_path(), attributes, &content)
         };
         // Docker fills a volume before the start, and overlayfs syncs each copy (`ovl_copy_up_data`).
-        if base.is_image() && self.inode.format == libc::S_IFREG {
+        if base.is_image() {
             volume.fs.commit_names();
         }
         volume.register(copy.id(), &self.inode);

@@ -124,6 +124,7 @@ impl FileTree {
     }
 
     fn mount_all(&self) -> Rc<Entry> {
+        let opened = Vec::from_iter(self.mounts.iter().map(|point| point.open(&self.base)));
         let top = self.base.find("/".as_ref()).expect("each base has a root");
         let root = Entry::root(self.disk.top(top, ROOT_LAYER), ROOT_LAYER);
         for name in ["proc", "sys", "dev"] {
@@ -134,11 +135,15 @@ impl FileTree {
                 false,
             );
         }
-        for point in &self.mounts {
+        for (point, opened) in self.mounts.iter().zip(opened) {
             // Guests then get an error for the path itself.
-            let _ = point.attach(&root, &self.base);
+            let _ = opened.and_then(|opened| point.attach(&root, &self.base, opened));
         }
         root
+    }
+
+    fn has_mount_in(&self, folder: &Path) -> bool {
+        self.mounts.iter().any(|point| point.path.starts_with(folder))
     }
 
     fn other_mounts(&self) -> impl Iterator<Item = &MountPoint> {

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use nix::errno::Errno;
-use sim::{Attributes, FileKind};
+use sim::{Attributes, FileKind, ROOT_LAYER};
 
 use super::base::{Base, ImageBase};
 use super::volume::stored_child;
-use super::{DATA, Entry, MEMORY_FOLDERS, SDK_FOLDER, Volume, device};
+use super::{DATA, Entry, Inode, MEMORY_FOLDERS, SDK_FOLDER, Volume, device};
 use crate::clock::EPOCH_NANOS;
 use crate::container::{Container, Mount, MountSource};
 
@@ -21,7 +21,7 @@ pub(super) struct MountPoint {
     /// The path in the base that lies under the top.
     underlay: PathBuf,
     /// The path of the top on the volume.
-    top: String,
+    top: &'static str,
     /// The folder below the top that is mounted.
     within: PathBuf,
     is_read_only: bool,
@@ -33,7 +33,7 @@ impl MountPoint {
             path: path.to_owned(),
             volume,
             underlay: path.to_owned(),
-            top: String::new(),
+            top: "",
             within: PathBuf::new(),
             is_read_only: false,
         }
@@ -61,16 +61,18 @@ impl MountPoint {
             mount.target = container.image.resolve_partly(&mount.target);
         }
         mounts.sort_by(|one, other| one.target.cmp(&other.target));
-        let mut points: Vec<Self> = Vec::new();
+        let mut points = Vec::new();
         for (index, Mount { source, target, is_read_only }) in mounts.into_iter().enumerate() {
             let point = match source {
                 MountSource::Disk(origin) => {
-                    base.add_origin(&target, origin, is_read_only);
-                    // The root lies on the same disk. So a volume needs a mount point only within another.
-                    if !points.iter().any(|outer| target.starts_with(&outer.path)) {
-                        continue;
+                    base.add_origin(&target, origin);
+                    // Faults and reports then name its files by the guests' paths.
+                    Self {
+                        underlay: "/".into(),
+                        top: ROOT_LAYER,
+                        within: target.clone(),
+                        ..Self::new(&target, Rc::clone(disk))
                     }
-                    Self { top: format!("volume-{index}"), ..Self::new(&target, Rc::clone(disk)) }
                 }
                 MountSource::Memory => {
                     base.add_empty_folder(&target);
@@ -78,7 +80,7 @@ impl MountPoint {
                 }
                 MountSource::Shared { volume, within } => {
                     let underlay = Path::new(SHARED_ORIGINS).join(volume.volume.device.to_string());
-                    base.add_origin(&underlay, volume.origin, false);
+                    base.add_origin(&underlay, volume.origin);
                     base.add_empty_folder(&target);
                     Self { underlay, within, ..Self::new(&target, volume.volume) }
                 }
@@ -88,21 +90,29 @@ impl MountPoint {
         points
     }
 
-    /// Fails if a file has taken the place of a folder on its way.
-    pub(super) fn attach(&self, root: &Rc<Entry>, base: &Base) -> nix::Result<()> {
-        let (above, name) = self.path.parent().zip(self.path.file_name()).ok_or(Errno::EINVAL)?;
-        let folder = descend(root, above, base)?;
-        let top = Entry::root(self.volume.top(base.find(&self.underlay)?, &self.top), &self.top);
-        let attached = descend(&top, &self.within, base).and_then(|shown| {
-            // A later copy could not reach the folders above it.
-            if self.volume.is_shared {
-                shown.copy_up(base)?;
-            }
-            folder.mount(name, Rc::clone(&shown.inode), &shown.stored_path(), self.is_read_only);
-            Ok(())
+    /// The inode that it shows, and its path on the volume. This makes copies, so it must precede the tree's entries.
+    pub(super) fn open(&self, base: &Base) -> nix::Result<(Rc<Inode>, String)> {
+        let top = Entry::root(self.volume.top(base.find(&self.underlay)?, self.top), self.top);
+        let opened = descend(&top, &self.within, base).and_then(|shown| {
+            // A later copy could not reach the folders above it. A private file is copied only if it changes.
+            let is_needed = shown.inode.is_folder() || self.volume.is_shared;
+            if is_needed { shown.copy_up(base) } else { shown.parent().copy_up(base) }?;
+            Ok((Rc::clone(&shown.inode), shown.stored_path()))
         });
         top.forget_descendants();
-        attached
+        opened
+    }
+
+    /// Fails if a file has taken the place of a folder on its way.
+    pub(super) fn attach(
+        &self,
+        root: &Rc<Entry>,
+        base: &Base,
+        (inode, stored): (Rc<Inode>, String),
+    ) -> nix::Result<()> {
+        let (above, name) = self.path.parent().zip(self.path.file_name()).ok_or(Errno::EINVAL)?;
+        descend(root, above, base)?.mount(name, inode, &stored, self.is_read_only);
+        Ok(())
     }
 }
 

@@ -15,19 +15,16 @@ fn volume_of(entry: &Entry) -> nix::Result<&Rc<Volume>> {
     entry.inode.volume.as_ref().ok_or(Errno::EACCES)
 }
 
-fn require_one_volume(one: &Rc<Entry>, other: &Rc<Entry>) -> nix::Result<()> {
-    let place = |entry: &Rc<Entry>| {
-        // A shared volume may be mounted twice, and a folder could then move into itself.
-        let mount = entry
-            .ancestors()
-            .find(|above| above.is_mount_point())
-            .filter(|_| entry.shared_volume().is_some());
-        (entry.inode.volume.as_ref().map(Rc::as_ptr), mount.as_ref().map(Rc::as_ptr))
-    };
-    if place(one) == place(other) { Ok(()) } else { Err(Errno::EXDEV) }
-}
-
 impl Caller<'_> {
+    fn require_one_mount(&self, one: &Rc<Entry>, other: &Rc<Entry>) -> nix::Result<()> {
+        let place = |entry: &Rc<Entry>| {
+            // Without an image, `/data` poses as a plain folder of the root.
+            let mount = entry.ancestors().find(|above| above.is_mount_point() && self.base().is_image());
+            (entry.inode.volume.as_ref().map(Rc::as_ptr), mount.as_ref().map(Rc::as_ptr))
+        };
+        if place(one) == place(other) { Ok(()) } else { Err(Errno::EXDEV) }
+    }
+
     fn require_changeable(&self, folder: &Rc<Entry>) -> nix::Result<()> {
         if folder.is_removed() {
             return Err(Errno::ENOENT);
@@ -106,7 +103,7 @@ impl Caller<'_> {
 
     pub(crate) fn link(&self, entry: &Rc<Entry>, at: &Location) -> nix::Result<()> {
         self.require_free(at, false)?;
-        require_one_volume(entry, &at.folder)?;
+        self.require_one_mount(entry, &at.folder)?;
         self.require_changeable(&at.folder)?;
         if entry.inode.is_folder() {
             return Err(Errno::EPERM);
@@ -194,7 +191,7 @@ impl Caller<'_> {
 
     /// `flags` are those of `renameat2`.
     pub(crate) fn rename(&self, from: &Location, to: &Location, flags: u32) -> nix::Result<()> {
-        require_one_volume(&from.folder, &to.folder)?;
+        self.require_one_mount(&from.folder, &to.folder)?;
         if from.is_dot() || to.is_dot() {
             let is_taken = !from.is_dot() && flags == libc::RENAME_NOREPLACE;
             return Err(if is_taken { Errno::EEXIST } else { Errno::EBUSY });
@@ -215,6 +212,10 @@ impl Caller<'_> {
     fn require_movable(&self, entry: &Rc<Entry>, folder: &Rc<Entry>) -> nix::Result<()> {
         self.require_removable(entry, entry.inode.is_folder())?;
         self.require_changeable(folder)?;
+        // Linux would allow this, but a mount keeps its path on the disk.
+        if entry.inode.is_folder() && self.kernel.files.has_mount_in(&entry.path()) {
+            return Err(Errno::EBUSY);
+        }
         // A folder that gets another parent changes its `..`.
         let changes_itself = entry.inode.is_folder() && !Rc::ptr_eq(&entry.parent(), folder);
         if changes_itself { entry.inode.require(&self.credentials(), libc::W_OK) } else { Ok(()) }

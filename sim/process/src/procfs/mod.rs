@@ -170,6 +170,10 @@ fn entries(caller: &Caller<'_>, folder: &str, only: Option<&str>) -> BTreeMap<St
 }
 
 pub(crate) fn find(caller: &Caller<'_>, path: &Path) -> Option<KernelFile> {
+    // Scripts write to the container's log through `/proc/1/fd/1`.
+    if caller.kernel.container.is_some() && path == Path::new("/proc/1") {
+        return Some(KernelFile::Link(caller.kernel.all_processes().first()?.id.to_string().into()));
+    }
     let name = path.file_name()?.to_str()?;
     entries(caller, path.parent()?.to_str()?, Some(name)).remove(name)
 }

@@ -144,6 +144,10 @@ fn supervise(
     if result.ending == Ending::Passed && was_to_stall && guests.stalls.is_empty() {
         result.warnings.insert(RunWarning::NoStall);
     }
+    if result.ending == Ending::Passed {
+        let exited = deployment.exited_containers().map(|node| deployment.expander.names.of(node));
+        result.warnings.extend(exited.map(RunWarning::ExitedContainer));
+    }
     if let Ending::Limit(unfinished) = result.ending {
         guests.unfinished = Some(unfinished);
     }

@@ -22,6 +22,8 @@ pub enum RunWarning {
     RunWithoutFaults,
     /// A listed fault was to stall threads, but none came to one of its places.
     NoStall,
+    /// The container with this name has exited with status 0, and is no job.
+    ExitedContainer(String),
 }
 
 impl fmt::Display for RunWarning {
@@ -29,6 +31,9 @@ impl fmt::Display for RunWarning {
         match self {
             Self::SilentNode(node) => write!(f, "{node} never answered a client"),
             Self::IdleFault(name) => write!(f, "the fault `{name}` never fired"),
+            Self::ExitedContainer(name) => {
+                write!(f, "{name} exited with status 0; `exits = false` makes that a finding")
+            }
             Self::NoReads => f.write_str("the workload has no reads, so a lost write cannot show"),
             Self::RunWithoutFaults => f.write_str("no fault struck during the test"),
             Self::NoStall => f.write_str("no thread stalled, because none came to a place for stalls"),

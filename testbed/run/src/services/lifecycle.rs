@@ -137,6 +137,14 @@ impl Deployment {
             || self.expander.commands.test_on(node).is_some()
     }
 
+    /// The containers that have ended, although nothing waits for that.
+    pub(crate) fn exited_containers(&self) -> impl Iterator<Item = NodeId> {
+        self.expander.nodes().filter(|node| {
+            let rules = &self.expander.service(*node).rules;
+            rules.container.is_some() && !rules.is_job() && self.node(*node).status.has_completed
+        })
+    }
+
     pub(super) fn awaits_setup_complete(&self) -> bool {
         self.expander.commands.setup_within.is_some() && !self.lifecycle.is_setup_complete.get()
     }

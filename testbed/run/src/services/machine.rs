@@ -119,7 +119,13 @@ impl GuestMachine {
         limit: Duration,
         visibility: Visibility,
     ) -> Result<(), String> {
-        let process = self.launch_as(command, visibility).await;
+        let process = match self.launch_as(command, visibility) {
+            // An entry script may still be installing the program.
+            Err(error @ StartError::NoProgram(_)) if image_of(&self.deployment, self.address).is_some() => {
+                return Err(format!("did not start: {error}"));
+            }
+            started => or_end(&self.deployment, self.address, started).await,
+        };
         self.read_output(&process, false);
         let how = match timeout(limit, process.finish()).await {
             Ok(Exit::Status(0)) => return Ok(()),
@@ -133,10 +139,10 @@ impl GuestMachine {
 
     /// Starts a command, and leaves its standard output to the caller.
     pub(crate) async fn launch(&self, command: &Command) -> Rc<GuestProcess> {
-        self.launch_as(command, Visibility::Shown).await
+        or_end(&self.deployment, self.address, self.launch_as(command, Visibility::Shown)).await
     }
 
-    async fn launch_as(&self, command: &Command, visibility: Visibility) -> Rc<GuestProcess> {
+    fn launch_as(&self, command: &Command, visibility: Visibility) -> Result<Rc<GuestProcess>, StartError> {
         command
             .arguments
             .iter()
@@ -144,7 +150,7 @@ impl GuestMachine {
             .map(|word| self.deployment.expander.project.host_path(word))
             .filter(|path| path.is_absolute() && self.deployment.expander.commands.host.is_file(path))
             .for_each(|path| self.linux.reveal(&path));
-        let child = or_end(&self.deployment, self.address, self.linux.spawn(command)).await;
+        let child = self.linux.spawn(command)?;
         let process = Rc::new(GuestProcess {
             child,
             excerpt: RefCell::default(),
@@ -160,7 +166,7 @@ impl GuestMachine {
                 of_errors.record(&deployment, &line);
             }
         }));
-        process
+        Ok(process)
     }
 }
 

@@ -174,6 +174,11 @@ impl<'a> Boot<'a> {
     async fn await_exits(&mut self) -> Result<(), String> {
         while let Some((exit, index)) = self.next_exit().await {
             let ended = self.running.remove(index);
+            // A container ends with its process. A test's command would count its death as a failure, so it goes on.
+            let rules = &self.deployment.expander.service(self.node).rules;
+            if rules.container.is_some() && self.running.is_empty() && !rules.has_templates {
+                self.machine.linux.kill_all();
+            }
             match (ended.process.on_exit, exit) {
                 (ExitPolicy::MaySucceed | ExitPolicy::RestartOnFailure, Exit::Status(0)) => {
                     self.deployment.node(self.node).status.has_completed = true;

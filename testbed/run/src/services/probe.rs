@@ -12,12 +12,13 @@ use program::time::timeout;
 use super::machine::{GuestMachine, Visibility};
 use crate::spec::Probe;
 
-/// The time for one connection or command.
+/// The usual time for one connection or command.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The error names the first condition that does not hold.
 pub(super) async fn check(probe: &Probe, machine: &GuestMachine, node: NodeId) -> Result<(), String> {
     let deployment = &machine.deployment;
+    let patience = probe.timeout.unwrap_or(PATIENCE);
     if probe.has_exited && !deployment.node(node).status.has_completed {
         return Err("its process has not exited".to_owned());
     }
@@ -29,14 +30,14 @@ pub(super) async fn check(probe: &Probe, machine: &GuestMachine, node: NodeId) -
     if let Some(port) = probe.port {
         let path = probe.path.as_ref().map(|path| deployment.expander.text(path, node, &[]));
         let host = deployment.expander.names.of(node);
-        let answer = timeout(PATIENCE, ask(node, port, path.as_deref().map(|path| (&*host, path)))).await;
+        let answer = timeout(patience, ask(node, port, path.as_deref().map(|path| (&*host, path)))).await;
         let answer = answer.map_err(io::Error::from).and_then(|answer| answer);
         answer.map_err(|error| format!("port {port}: {error}; {}", listeners(machine, node)))?;
     }
     if let Some(text) = &probe.command {
         let command = deployment.expander.command(text, node);
         machine
-            .complete(&command, PATIENCE, Visibility::Hidden)
+            .complete(&command, patience, Visibility::Hidden)
             .await
             .map_err(|why| format!("`{text}` {why}"))?;
     }

@@ -98,7 +98,13 @@ impl Watcher {
             sleep(pause).await;
             // A process that has done its work owes no more readiness.
             let is_done = state().status.has_completed && state().status.has_been_ready;
-            let result = if is_done { Ok(()) } else { probe::check(probe, &self.machine, self.node).await };
+            let result = if state().status.has_completed && self.rules().must_stay_up() {
+                Err("its process has exited with status 0; a job needs ready = { exit = true }".to_owned())
+            } else if is_done {
+                Ok(())
+            } else {
+                probe::check(probe, &self.machine, self.node).await
+            };
             if state().status.setbacks != setbacks {
                 return false;
             }

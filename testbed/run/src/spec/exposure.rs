@@ -52,6 +52,9 @@ impl FaultDetails {
         let Some(files) = &self.files else { return true };
         // A pattern names a file outside `/data` by its absolute path.
         let absolute = path.strip_prefix(sim::ROOT_LAYER).filter(|rest| rest.starts_with('/'));
+        // An image's `/data` lies there too. Without an image, it is the top of the disk.
+        let files =
+            files.strip_prefix("/data/").filter(|_| !path.starts_with(sim::ROOT_LAYER)).unwrap_or(files);
         glob::Pattern::new(files).is_ok_and(|pattern| pattern.matches(absolute.unwrap_or(path)))
     }
 }

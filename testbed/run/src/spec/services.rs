@@ -108,6 +108,18 @@ impl ServiceSpec {
         self.of_replicas.get(&number).unwrap_or(&self.usual)
     }
 
+    /// Whether it is ready only after its exit.
+    pub fn is_job(&self) -> bool {
+        self.ready.has_exited || self.healthy.has_exited
+    }
+
+    /// Whether it is a container with a health check. As in Docker, an exit ends its health.
+    pub fn must_stay_up(&self) -> bool {
+        self.container.is_some()
+            && !self.is_job()
+            && (self.ready.command.is_some() || self.ready.port.is_some())
+    }
+
     /// Its commands beside those of its replicas.
     pub(crate) fn steps(&self) -> impl Iterator<Item = &String> {
         let hooks = self.post_start.iter().map(|hook| &hook.command);
@@ -134,6 +146,9 @@ pub struct Probe {
     pub command: Option<String>,
     /// Its main process has exited with status 0.
     pub has_exited: bool,
+    /// The time for one connection or command, if it is not the usual one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub timeout: Option<Duration>,
 }
 
 /// The meaning of a process's exit.

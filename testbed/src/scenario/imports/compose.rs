@@ -12,7 +12,7 @@ use run::spec::ServiceSpec;
 use toml::de::{DeArray, DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
-use super::images::offer_variables;
+use super::images::{offer_variables, probe};
 use super::tree::{ensure_section, offer, placed, table};
 use super::{Importer, is_compose};
 use crate::scenario::decode::{Decode, WithSpan};
@@ -185,7 +185,7 @@ impl ComposeFile {
             if check.value.is_disabled {
                 offer(keys, "health-check", false, span);
             } else if let Some(words) = &check.value.command {
-                offer(keys, "ready", table([("command", Template::of_words(words))]), span);
+                offer(keys, "ready", probe(words, check.value.timeout.min(PATIENCE_MAX)), span);
             }
             let patience = check.value.patience.clamp(ServiceSpec::READY_WITHIN, PATIENCE_MAX);
             offer(keys, "ready-within", format_duration(patience), span);

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
+use std::time::Duration;
 
 use image::{Config, Image, ImageError};
 use run::commands::Template;
@@ -13,6 +14,10 @@ use super::tree::{ensure_section, offer, placed, section, sections, table, text,
 use crate::images::{Archives, LoadError, cached};
 use crate::scenario::decode::{Decode, OneOrMany, TomlValue, WithSpan};
 use crate::scenario::diagnostic::Span;
+use crate::units::format_duration;
+
+/// The default of `HEALTHCHECK` in the Dockerfile reference.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(30);
 
 type Text = WithSpan<String>;
 
@@ -126,13 +131,21 @@ impl Importer<'_> {
                 "give the service a `command`",
             );
         }
+        if entrypoint.is_empty() && text(service, "command").is_some_and(|command| command.starts_with('-')) {
+            let help = "the image has no entry point, so begin the command with its program";
+            self.problems.add_with_help::<()>(
+                service["command"].span(),
+                "the command begins with a flag",
+                help,
+            );
+        }
         for (_, replica) in sections(service, "replica") {
             prepend(&entrypoint, replica.get_mut("command"));
         }
         prepend(&entrypoint, service.get_mut("command"));
         let has_check = service.get("health-check").and_then(|it| it.get_ref().as_bool()) != Some(false);
         if let Some(words) = config.health_check.as_ref().filter(|_| has_check) {
-            offer(service, "ready", table([("command", Template::of_words(words))]), span);
+            offer(service, "ready", probe(words, CHECK_TIMEOUT), span);
         }
         if let Some(signal) = &config.stop_signal {
             self.offer_stop_signal(service, signal, span);
@@ -155,6 +168,11 @@ impl Importer<'_> {
         }
         offer(service, "stop-signal", name, span);
     }
+}
+
+/// The value of `ready` for a health check.
+pub(super) fn probe(words: &[String], timeout: Duration) -> toml::Value {
+    table([("command", Template::of_words(words)), ("timeout", format_duration(timeout))])
 }
 
 /// Puts the entry point before each version of a command.

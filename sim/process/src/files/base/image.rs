@@ -22,7 +22,7 @@ const VOIDSTAR: OwnFile = OwnFile::Library(voidstar_library);
 
 /// The content of a path, and of all below it that has no graft of its own.
 enum Graft {
-    Origin { origin: Origin, is_read_only: bool },
+    Origin(Origin),
     Own(OwnFile),
 }
 
@@ -35,7 +35,7 @@ pub(crate) struct ImageBase {
 impl ImageBase {
     pub(crate) fn new(Container { image, working_folder, .. }: &Container) -> Self {
         let mut this = Self { grafts: BTreeMap::new(), working_folder: image.resolve_partly(working_folder) };
-        this.add_origin("/".as_ref(), Origin::new(image, "/".as_ref()), false);
+        this.add_origin("/".as_ref(), Origin::new(image, "/".as_ref()));
         for (path, own) in MACHINE_FILES.iter().chain(&[(VOIDSTAR_PATH, VOIDSTAR)]) {
             let (folder, name) = path.rsplit_once('/').expect("the path of an own file is absolute");
             this.grafts.insert(image.resolve_partly(folder.as_ref()).join(name), Graft::Own(*own));
@@ -45,8 +45,8 @@ impl ImageBase {
         this
     }
 
-    pub(crate) fn add_origin(&mut self, path: &Path, origin: Origin, is_read_only: bool) {
-        self.grafts.insert(path.to_owned(), Graft::Origin { origin, is_read_only });
+    pub(crate) fn add_origin(&mut self, path: &Path, origin: Origin) {
+        self.grafts.insert(path.to_owned(), Graft::Origin(origin));
     }
 
     /// It has the mode of a new tmpfs(5).
@@ -68,24 +68,23 @@ impl ImageBase {
     pub(super) fn find(&self, base: &Base, path: &Path) -> nix::Result<BaseFile> {
         let (graft, rest) = self.graft_of(path);
         let found = match graft {
-            Graft::Origin { origin, .. } => origin.find(rest, path),
+            Graft::Origin(origin) => origin.find(rest, path),
             Graft::Own(own) if rest.as_os_str().is_empty() => return base.make_up(path, *own),
             Graft::Own(_) => Err(Errno::ENOENT),
         };
-        let file = match found {
+        match found {
             // An image's own copy of the library would drop all assertions.
             Ok(_) if path.file_name() == Path::new(VOIDSTAR_PATH).file_name() => base.make_up(path, VOIDSTAR),
             Err(Errno::ENOENT) if self.required_paths().any(|required| required == path) => {
                 base.make_up(path, OwnFile::Folder(0o755))
             }
             found => found,
-        }?;
-        Ok(BaseFile { is_read_only: matches!(graft, Graft::Origin { is_read_only: true, .. }), ..file })
+        }
     }
 
     pub(super) fn list(&self, base: &Base, folder: &Path) -> nix::Result<Listing> {
         let mut entries = Listing::new();
-        if let (Graft::Origin { origin, .. }, rest) = self.graft_of(folder)
+        if let (Graft::Origin(origin), rest) = self.graft_of(folder)
             && let Ok(file) = origin.find(rest, folder)
         {
             if let Source::Host(real) = &file.source {
