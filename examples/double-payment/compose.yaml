@@ -3,6 +3,8 @@ services:
     image: shop-db
     build: { context: ., dockerfile: db.Dockerfile }
     volumes: ["db:/var/lib/postgresql/db"]
+    # On the disk, a torn lock file of the socket would prevent the next start.
+    tmpfs: /tmp
     healthcheck:
       # The pg_isready on the PATH is a slow wrapper in Perl.
       test: [CMD, /usr/lib/postgresql/17/bin/pg_isready, --host, 127.0.0.1]
