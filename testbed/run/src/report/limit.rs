@@ -60,6 +60,8 @@ pub enum Exceeded {
         /// The function and its file, for people.
         site: &'static str,
     },
+    /// The caller no longer wants the result, as after Ctrl-C.
+    Cancelled,
 }
 
 /// A resource of which the commands of one machine get a limited amount.
@@ -117,6 +119,7 @@ impl fmt::Display for Exceeded {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Time(time) => write!(f, "the run took longer than {time:?}"),
+            Self::Cancelled => f.write_str("the run was cancelled"),
             Self::CpuTime(time) => write!(f, "the run took more than {time:?} of CPU time"),
             Self::Memory(bytes) => write!(f, "the run took more than {} of memory", size(*bytes)),
             Self::Guest { machine, resource, most } => match resource {
