@@ -202,6 +202,7 @@ pub use disk::device::Access;
 pub use disk::faults::SyncFailure;
 pub use disk::flush::SyncScope;
 pub use disk::loss::Fate;
+pub use disk::snapshot::DiskSnapshot;
 pub use env::SimEnv;
 pub use fault::{Fault, FaultId, Injected};
 pub use fs::{MetadataChange, SimFile, SimFs};

@@ -97,6 +97,10 @@ impl<T> IpcTable<T> {
 }
 
 impl Ipc {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.segments.objects.borrow().is_empty() && self.semaphores.objects.borrow().is_empty()
+    }
+
     /// Applies the `SEM_UNDO` of a process that has ended.
     pub(crate) fn undo_semaphores(&self, process: i32) {
         for set in self.semaphores.objects.borrow().values().map(|object| &object.content) {

@@ -65,7 +65,7 @@ pub fn check_tracing() -> io::Result<()> {
 }
 
 /// The Linux of one simulated machine. Dropping it kills all its processes.
-pub struct Linux(Rc<Kernel>);
+pub struct Linux(pub(crate) Rc<Kernel>);
 
 impl Linux {
     /// Boots on the caller's machine. Its world must [behave as Linux](sim::config::WorldSettings::linux).

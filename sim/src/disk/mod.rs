@@ -15,6 +15,7 @@ pub(crate) mod loss;
 pub(crate) mod page_cache;
 pub(crate) mod requests;
 mod sector_faults;
+pub(crate) mod snapshot;
 pub(crate) mod space;
 pub(crate) mod tree;
 

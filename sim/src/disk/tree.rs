@@ -54,9 +54,9 @@ struct DirectoryChange {
 /// One node's names. The root is the empty path.
 #[derive(Clone, Debug)]
 pub(crate) struct DirectoryTree {
-    root: SharedInode,
+    pub(super) root: SharedInode,
     /// How many folders were made.
-    folders: u64,
+    pub(super) folders: u64,
     nodes: BTreeMap<Rc<str>, DirEntry>,
     unsynced: VecDeque<DirectoryChange>,
     /// How many changes are durable.

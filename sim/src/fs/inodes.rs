@@ -10,6 +10,7 @@ use std::rc::Rc;
 use super::{MetadataChange, SimFile, SimFs};
 use crate::disk::attributes::{Attributes, FileKind};
 use crate::disk::inode::PAGE;
+use crate::disk::snapshot::DiskSnapshot;
 use crate::disk::tree::SharedInode;
 
 impl SimFs {
@@ -90,6 +91,19 @@ impl SimFs {
             let tree = &mut state.disks[node].tree;
             tree.sync_ends(tree.position());
         });
+    }
+
+    /// Copies all files and folders, synced or not.
+    pub fn snapshot(&self) -> DiskSnapshot {
+        self.with(|state, node| state.disks[node].snapshot())
+    }
+
+    /// Fills the disk from a snapshot. The digest does not cover its content.
+    ///
+    /// # Panics
+    /// If the disk has ever held a file.
+    pub fn load(&self, snapshot: &DiskSnapshot) {
+        self.with(|state, node| state.disks[node].load(snapshot));
     }
 
     /// The bytes of all files that are written or reserved. This visits every page.

@@ -143,6 +143,7 @@ impl From<&Plan> for RunSpec {
             limits: plan.limits,
             spares_recovery: false,
             spares_set_up: false,
+            shares_set_up: false,
             spares_quiet_tail: false,
             read_back: Default::default(),
             all_nodes_serve: false,

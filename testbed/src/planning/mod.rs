@@ -151,6 +151,7 @@ impl Scenario {
         if runs_commands {
             self.refuse_requests()?;
             spec.spares_set_up = true;
+            spec.shares_set_up = cluster.share_setup;
             spec.takes_assertions = true;
             spec.extends_path = true;
             spec.settings.poll_slack =

@@ -161,6 +161,8 @@ section! {
         "command" command: Option<WithSpan<OneOrMany>>,
         /// Commands that run once on each node, on the empty disk.
         "setup" setup: Option<OneOrMany>,
+        /// Whether all seeds share the files of one `setup`, here and in services. Turn it off if `setup` makes random choices.
+        "share-setup" share_setup: bool = "true",
         /// Further processes of each node.
         "beside" beside: Option<OneOrMany>,
         /// Environment variables of all commands.

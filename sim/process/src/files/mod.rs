@@ -34,7 +34,7 @@ use std::path::{Path, PathBuf};
 use std::rc::{Rc, Weak};
 
 use nix::errno::Errno;
-use sim::{Attributes, FileKind, ROOT_LAYER};
+use sim::{Attributes, DiskSnapshot, FileKind, ROOT_LAYER};
 
 pub(crate) use self::attributes::TimeChange;
 use self::base::{Base, ImageBase};
@@ -167,6 +167,22 @@ impl FileTree {
         self.disk.erase().await
     }
 
+    fn volumes(&self) -> impl Iterator<Item = &Rc<Volume>> {
+        self.other_mounts().map(|point| &point.volume).chain([&self.disk])
+    }
+
+    /// A snapshot of each volume. `None` if another machine can change one.
+    pub(crate) fn snapshots(&self) -> Option<Vec<DiskSnapshot>> {
+        self.volumes().map(|volume| (!volume.is_shared).then(|| volume.fs.snapshot())).collect()
+    }
+
+    pub(crate) fn load(&self, snapshots: &[DiskSnapshot]) {
+        self.forget_entries();
+        for (volume, snapshot) in self.volumes().zip(snapshots) {
+            volume.fs.load(snapshot);
+        }
+    }
+
     fn forget_entries(&self) {
         if let Some(root) = self.root.take() {
             root.forget_descendants();
@@ -187,12 +203,11 @@ impl FileTree {
     pub(crate) fn exceeds(&self, most: u64) -> bool {
         /// The simulated disk needs less than this share of a file's size to keep its holes.
         const BYTES_PER_TABLE_BYTE: u64 = 128;
-        let volumes = || self.other_mounts().map(|point| &point.volume).chain([&self.disk]);
         let blocks = |file: &Weak<File>| Some(file.upgrade()?.metadata().ok()?.blocks());
         let anonymous = 512 * self.anonymous.borrow().iter().filter_map(blocks).sum::<u64>();
-        let sizes: u64 = volumes().map(|volume| volume.fs.bytes()).sum();
+        let sizes: u64 = self.volumes().map(|volume| volume.fs.bytes()).sum();
         // Finding the holes visits every page, so the sizes are tried first.
-        let allocated = || volumes().map(|volume| volume.fs.allocated_bytes()).sum::<u64>();
+        let allocated = || self.volumes().map(|volume| volume.fs.allocated_bytes()).sum::<u64>();
         anonymous + sizes > most && anonymous + allocated() + sizes / BYTES_PER_TABLE_BYTE > most
     }
 }

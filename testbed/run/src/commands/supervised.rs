@@ -4,7 +4,7 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use checker::models::AnyModel;
-use contract::FailureModel;
+use contract::{FailureModel, Time};
 pub use process::guest_cpu_time;
 use serde_json::Value;
 
@@ -18,13 +18,9 @@ use crate::programs::{self, States, Testbed};
 use crate::protocol::{self, Protocol};
 use crate::report::limit::{Ask, Unfinished};
 use crate::report::{Ending, GuestReport, RunWarning};
-use crate::services::containers;
 use crate::services::deployment::Deployment;
-use crate::services::expansion::Expander;
-use crate::services::lifecycle::Lifecycle;
-use crate::services::output::OutputLog;
 pub use crate::services::output::check_pattern;
-use crate::services::writes::WriteLedger;
+use crate::services::rehearsal_cache;
 use crate::spec::CommandSpec;
 use crate::spec::plan::is_of_swarm;
 use crate::suite::Suite;
@@ -65,7 +61,9 @@ fn supervise(
     exceeded: &mut Ask<'_>,
 ) -> Attempt {
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
-    let output = OutputLog::new(commands, context.keep_disks, context.recorder.clone());
+    let rehearsals = rehearsal_cache::of_run(spec, context.functions.as_ref(), exceeded);
+    let rehearsals = rehearsals.map_err(|limit| Unfinished::during(limit, Time::ZERO))?;
+    let keeps_output = context.keep_disks;
     let cores = context.cores.clone();
     let shell = context.shell.clone();
     let functions = context.functions.clone();
@@ -74,25 +72,12 @@ fn supervise(
     let world = Rc::new(harness.world.clone());
     let traffic = Traffic::record(&harness.recorder, &world);
     let records = Rc::clone(&harness.records);
-    let deployment = Rc::new(Deployment {
-        expander: Expander::new(spec, commands),
-        containers: containers::of_run(commands),
-        world: Rc::downgrade(&world),
-        traps: Rc::clone(&harness.traps),
-        settings: spec.settings.clone(),
-        has_start_up: spec.has_start_up(),
-        lifecycle: Lifecycle::new(spec.has_start_up()),
-        nodes: RefCell::default(),
-        output,
-        writes: RefCell::new(WriteLedger::new(spec, harness.recorder.clone())),
-        stalls: RefCell::default(),
-        busy_loops: spec.busy_loops.clone(),
-        new_loop: RefCell::default(),
-        functions,
-        report: RefCell::default(),
-        has_asserted: Cell::new(false),
-        ending: RefCell::default(),
-    });
+    let mut deployment = Deployment::new(spec, &world, &harness.recorder);
+    deployment.traps = Rc::clone(&harness.traps);
+    deployment.rehearsals = RefCell::new(rehearsals);
+    deployment.output.keeps_all = keeps_output;
+    deployment.functions = functions;
+    let deployment = Rc::new(deployment);
 
     let client = (own_setup.is_none() && spec.world.clients > 0).then_some(&commands.client);
     let protocol = client.map(|client| protocol::open(&deployment, spec, client));

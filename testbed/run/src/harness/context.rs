@@ -82,6 +82,8 @@ pub struct RunResult {
     pub order: Vec<OpId>,
     /// The arrivals that became operations, in order of invocation.
     pub invoked: Vec<(ClientId, u64)>,
+    /// Those among them whose operations show the violation.
+    pub witnesses: BTreeSet<(ClientId, u64)>,
     /// The disk of each node at the end, if [`RunContext::keep_disks`] asked for them.
     pub disks: Vec<Vec<DiskEntry>>,
     /// The further facts of a run of commands.

@@ -480,6 +480,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         };
         let transactions = std::mem::take(&mut records.transactions);
         let history = std::mem::take(&mut records.history);
+        let shown = ending.violation().into_iter().flat_map(|violation| &violation.subjects.operations);
+        let witnesses = shown.filter_map(|op| records.invoked.get(op.0 as usize).copied()).collect();
         let invoked = invoked_arrivals(&spec, std::mem::take(&mut records.invoked));
         let violated_at = records.violated_at;
         let load_start = spec.load_start;
@@ -495,6 +497,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             transactions,
             order,
             invoked,
+            witnesses,
             disks,
             guests: None,
             answers: records.answers.rows(),

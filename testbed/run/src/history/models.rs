@@ -1,10 +1,13 @@
 //! Judges a recording by a model of `seedbed check`.
 
+use std::collections::BTreeSet;
+
 use checker::formats::{FormatError, Kind, Record, Recording};
 use checker::isolation::{IsolationLevel, Question};
 use checker::models::{AnyModel, Model, TransactionModel};
 use checker::rules::Flaw;
 use checker::{Budget, Consistency};
+use contract::{OpId, Time};
 use timeline::{Blame, Recorder};
 
 use crate::history::judge::{HistoryCheckFn, anomaly_finding, violation_finding};
@@ -49,6 +52,8 @@ pub(crate) fn call_check(spec: &RunSpec, model: AnyModel) -> HistoryCheckFn {
         let recording = records.take_calls(model);
         let (ending, _) =
             judge_recording(&recording, (model, consistency, level.as_slice()), budget, &records.recorder());
+        records.violated_at =
+            ending.violation().and_then(|it| last_return(&recording, &it.subjects.operations));
         let doubt = match records.has_final_answer {
             _ if ending != Ending::Passed => return Ok(ending),
             _ if recording.records().is_empty() && records.started_clients == 0 => {
@@ -61,6 +66,20 @@ pub(crate) fn call_check(spec: &RunSpec, model: AnyModel) -> HistoryCheckFn {
         let cause = records.last_failure.as_ref().map_or(String::new(), |reason| format!(": {reason}"));
         Ok(Ending::Undecided(format!("{doubt}{cause}")))
     })
+}
+
+fn last_return(recording: &Recording, operations: &BTreeSet<OpId>) -> Option<Time> {
+    let mut invoked = (0..).map(OpId);
+    let mut waiting = BTreeSet::new();
+    let mut last = None;
+    for record in recording.records() {
+        if record.kind != Kind::Invoke {
+            last = last.max(waiting.take(&record.process).map(|_| record.time));
+        } else if invoked.next().is_some_and(|op| operations.contains(&op)) {
+            waiting.insert(record.process);
+        }
+    }
+    last
 }
 
 fn inconclusive(what: impl ToString) -> Judgement {

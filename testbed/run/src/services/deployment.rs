@@ -12,18 +12,21 @@ use program::Packet;
 use sim::code::{BusyLoop, FunctionCoverage};
 use sim::config::WorldSettings;
 use sim::{DiskEntry, World};
+use timeline::Recorder;
 
+use super::containers;
 use super::errands::Errand;
 use super::expansion::Expander;
 use super::gaps::GapLog;
 use super::lifecycle::{Lifecycle, NodeStatus};
-use super::model::Stage;
 use super::output::OutputLog;
+use super::rehearsal_cache::Rehearsals;
 use super::stalls::StallLog;
 use super::writes::WriteLedger;
 use crate::nemesis::{CallTraps, Wake};
 use crate::report::limit::{Exceeded, Unfinished};
 use crate::report::{Ending, GuestReport, Violation};
+use crate::spec::RunSpec;
 
 pub(crate) struct Deployment {
     pub(crate) expander: Expander,
@@ -36,6 +39,8 @@ pub(crate) struct Deployment {
     pub(crate) has_start_up: bool,
     pub(crate) lifecycle: Lifecycle,
     pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,
+    /// Each serves only its node's first boot. A node with a wiped disk must not get its old identity back.
+    pub(crate) rehearsals: RefCell<Rehearsals>,
     pub(crate) output: OutputLog,
     pub(crate) writes: RefCell<WriteLedger>,
     pub(crate) stalls: RefCell<StallLog>,
@@ -71,6 +76,30 @@ pub(crate) struct NodeState {
 }
 
 impl Deployment {
+    pub(crate) fn new(spec: &RunSpec, world: &Rc<World<Packet>>, recorder: &Recorder) -> Self {
+        let commands = spec.system.commands.as_deref().expect("a deployment needs a spec with commands");
+        Self {
+            expander: Expander::new(spec, commands),
+            containers: containers::of_run(commands),
+            world: Rc::downgrade(world),
+            traps: Rc::default(),
+            settings: spec.settings.clone(),
+            has_start_up: spec.has_start_up(),
+            lifecycle: Lifecycle::new(spec.has_start_up()),
+            nodes: RefCell::default(),
+            rehearsals: RefCell::default(),
+            output: OutputLog::new(commands, recorder.clone()),
+            writes: RefCell::new(WriteLedger::new(spec, recorder.clone())),
+            stalls: RefCell::default(),
+            busy_loops: spec.busy_loops.clone(),
+            new_loop: RefCell::default(),
+            functions: None,
+            report: RefCell::default(),
+            has_asserted: Cell::new(false),
+            ending: RefCell::default(),
+        }
+    }
+
     pub(crate) fn now(&self) -> Time {
         self.world.upgrade().map_or(Time::ZERO, |world| world.now())
     }
@@ -81,8 +110,7 @@ impl Deployment {
 
     /// Whether a node has commands for its set-up, and they have yet to finish.
     pub(crate) fn awaits_set_up(&self, node: NodeId) -> bool {
-        let processes = &self.expander.service(node).processes;
-        !self.node(node).is_set_up && processes.iter().any(|process| process.stage == Stage::SetUp)
+        !self.node(node).is_set_up && self.expander.service(node).has_set_up()
     }
 
     /// Makes the harness look at the run. It does that only after an event, and a system call is none.

@@ -9,7 +9,7 @@ use process::Gap;
 pub(super) const GAPS_MAX: usize = 100;
 
 /// The gaps that one node has met, the latest first.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct GapLog(Vec<Gap>);
 
 impl GapLog {

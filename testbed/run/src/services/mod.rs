@@ -8,7 +8,8 @@
 //!
 //! `model.rs` says what to run, and `node.rs` runs it. `readiness.rs` probes it, and `lifecycle.rs` holds the results. The
 //! `Deployment` outlives crashes. `output.rs` reads what the processes print, `assertions.rs` what their SDKs report, and
-//! `writes.rs` follows the clients' values into their files. Nothing here knows a wire protocol.
+//! `writes.rs` follows the clients' values into their files. `rehearsal.rs` runs a set-up once for all seeds. Nothing
+//! here knows a wire protocol.
 
 #[cfg_attr(not(supervises), expect(dead_code, reason = "only a supervisor starts processes"))]
 pub(crate) mod model;
@@ -42,6 +43,10 @@ pub(crate) mod output;
 mod probe;
 #[cfg(supervises)]
 pub(crate) mod readiness;
+#[cfg(supervises)]
+mod rehearsal;
+#[cfg(supervises)]
+pub(crate) mod rehearsal_cache;
 #[cfg(supervises)]
 pub(crate) mod reports;
 #[cfg(supervises)]

@@ -95,6 +95,10 @@ impl Service {
         Self { name, replicas, processes, environment, files, rules }
     }
 
+    pub(crate) fn has_set_up(&self) -> bool {
+        self.processes.iter().any(|process| process.stage == Stage::SetUp)
+    }
+
     /// The test starts its processes itself.
     fn of_test(test: &TestSpec) -> Self {
         Self {

@@ -78,7 +78,7 @@ pub(crate) async fn run(
     boot.await_exits().await
 }
 
-/// Boots a node that has no processes of its own, and writes its files.
+/// Boots a node and sets it up, but starts no server.
 pub(crate) async fn boot_bare(deployment: &Rc<Deployment>, node: NodeId) -> Result<GuestMachine, String> {
     let mut boot = Boot::begin(deployment, node).await;
     boot.prepare().await?;
@@ -116,14 +116,24 @@ impl<'a> Boot<'a> {
             // A program may rewrite a file on its disk, so only the files in memory are written at each start.
             return self.write_files(|path| self.machine.linux.is_in_memory(Path::new(path))).await;
         }
-        let failed = |error: io::Error| format!("its disk failed during the set-up: {error}");
         self.deployment.node(self.node).is_set_up = false;
+        self.set_up().await?;
+        self.deployment.node(self.node).is_set_up = true;
+        Ok(())
+    }
+
+    async fn set_up(&self) -> Result<(), String> {
+        let rehearsal = self.deployment.rehearsals.borrow_mut().remove(&self.node);
+        if let Some(rehearsal) = rehearsal
+            && rehearsal.replace_set_up(&self.machine, self.node).await
+        {
+            return Ok(());
+        }
+        let failed = |error: io::Error| format!("its disk failed during the set-up: {error}");
         self.machine.linux.erase_disk().await.map_err(failed)?;
         self.write_files(|_| true).await?;
         self.complete(Stage::SetUp).await?;
-        self.machine.linux.sync_disk().await.map_err(failed)?;
-        self.deployment.node(self.node).is_set_up = true;
-        Ok(())
+        self.machine.linux.sync_disk().await.map_err(failed)
     }
 
     /// Runs the processes of a stage in turn. Each must succeed.

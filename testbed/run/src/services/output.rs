@@ -45,7 +45,9 @@ pub(crate) struct OutputLog {
     names: NodeNames,
     /// The latest term that any node has led. A pattern without a group counts elections instead.
     term: Cell<u64>,
-    keeps_all: bool,
+    pub(crate) keeps_all: bool,
+    /// If given, it gets each line as it was printed.
+    pub(super) transcript: Option<RefCell<Vec<(Time, String)>>>,
     recorder: Recorder,
     machines: RefCell<BTreeMap<Address, MachineOutput>>,
 }
@@ -61,7 +63,7 @@ struct MachineOutput {
 }
 
 impl OutputLog {
-    pub(crate) fn new(commands: &CommandSpec, keeps_all: bool, recorder: Recorder) -> Self {
+    pub(crate) fn new(commands: &CommandSpec, recorder: Recorder) -> Self {
         let patterns = &commands.output;
         let compile =
             |pattern: &String| Regex::new(pattern).expect("patterns are checked when they are read");
@@ -78,7 +80,8 @@ impl OutputLog {
             names: commands.node_names(),
             control_sequence: Regex::new(CONTROL_SEQUENCE).expect("the constant is a regular expression"),
             term: Cell::new(0),
-            keeps_all,
+            keeps_all: false,
+            transcript: None,
             recorder,
             machines: RefCell::default(),
         }
@@ -189,6 +192,9 @@ impl Deployment {
     /// Records a line that a guest has printed, and acts on the patterns that it matches.
     pub(crate) fn record_line(&self, node: &Node, printed: &str) {
         let output = &self.output;
+        if let Some(transcript) = &output.transcript {
+            transcript.borrow_mut().push((self.now(), printed.to_owned()));
+        }
         let line = &*output.without_colours(printed);
         let machine = address(node);
         node.note(&[mix_bytes(0, line.as_bytes())], || format!("prints {}", shown(line)));

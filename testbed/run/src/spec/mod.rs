@@ -126,6 +126,9 @@ pub struct RunSpec {
     /// Whether faults wait while a command's node is being set up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_set_up: bool,
+    /// Whether a set-up that only writes files runs with a fixed seed, so that all runs can share its result.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub shares_set_up: bool,
     /// Whether clients stop abandoning transactions when the quiet tail begins.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_quiet_tail: bool,
@@ -280,6 +283,7 @@ impl RunSpec {
             checks,
             spares_recovery: false,
             spares_set_up: false,
+            shares_set_up: false,
             spares_quiet_tail: false,
             takes_assertions: false,
             extends_path: false,
