@@ -68,8 +68,14 @@ pub struct SavedRun {
 impl SavedRun {
     /// The replay of a run that ended with `report`.
     pub fn new(scenario: Source, spec: RunSpec, report: &Report, trail: Trail) -> Self {
+        let unrecorded = Self::unrecorded(scenario, spec, report.verdict.clone(), report.digest);
+        Self { fired: report.fired.clone(), trail, ..unrecorded }
+    }
+
+    /// A replay for a caller with no time to [record](Self::record) one. It repeats the run, but cannot say why a
+    /// later run differs.
+    pub fn unrecorded(scenario: Source, spec: RunSpec, verdict: Verdict, digest: Digest) -> Self {
         let seedbed = env!("CARGO_PKG_VERSION").to_owned();
-        let (verdict, digest, fired) = (report.verdict.clone(), report.digest, report.fired.clone());
         Self {
             format: SPEC_FORMAT,
             seedbed,
@@ -77,8 +83,8 @@ impl SavedRun {
             spec,
             verdict,
             digest,
-            fired,
-            trail,
+            fired: Vec::new(),
+            trail: Trail::default(),
             fingerprints: None,
             relative_folder: None,
             is_stray: false,
@@ -95,9 +101,14 @@ impl SavedRun {
             spec.busy_loops.clone_from(&guests.busy_loops);
             return Self::record(scenario, spec);
         }
+        Self::of_result(scenario, spec, &run, recorder.trail())
+    }
+
+    /// The replay of a finished run, whose busy loops are all in `spec`.
+    pub(crate) fn of_result(scenario: Source, spec: RunSpec, run: &run::RunResult, trail: Trail) -> Self {
         let fingerprints = run.guests.as_ref().map(Fingerprints::of);
         let subjects = run.ending.violation().map(|it| (*it.subjects).clone()).unwrap_or_default();
-        Self { subjects, fingerprints, ..Self::new(scenario, spec, &run.report, recorder.trail()) }
+        Self { subjects, fingerprints, ..Self::new(scenario, spec, &run.report, trail) }
     }
 
     /// The commands that using this replay may run: those of its spec, and those of its scenario. A search for a
