@@ -93,7 +93,7 @@ fn ask<T: DeserializeOwned>(program: &OsString, arguments: &[OsString], request:
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped());
-    // Ctrl-C goes to the terminal's process group, and a sweep lets its runs finish.
+    // Ctrl-C goes to the terminal's process group, and must not look like a crash of the child.
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
     let mut child = command.spawn()?;

@@ -3,21 +3,23 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contract::Seed;
-use run::limit::{Ask, Exceeded};
+use run::limit::{Ask, Exceeded, Unfinished};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
 use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
+use crate::replay::SavedRun;
 use crate::report::{Finding, FindingKind, Properties, Report, RunWarning, SITUATIONS, Verdict, lasting};
-use crate::scenario::{KnownFinding, ScenarioError};
+use crate::scenario::{KnownFinding, Scenario, ScenarioError};
+use crate::trail::Recorder;
 use crate::twice;
 use crate::usual::{self, UsualClaim};
 use crate::{RunContext, RunResult, RunSpec};
 
 /// The result of one run. `docs/formats.md` describes its JSON.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]
 pub struct RunRecord {
@@ -73,6 +75,12 @@ pub struct RunRecord {
     pub(super) properties: Properties,
     #[serde(skip)]
     finding: Option<Box<Finding>>,
+    /// The run failed, and its second run has not ended.
+    #[serde(skip)]
+    pub(super) is_provisional: bool,
+    /// The replay, if the second run has recorded it.
+    #[serde(skip)]
+    pub(super) replay: Option<Box<SavedRun>>,
 }
 
 /// The evidence that a summary shows. The message of a liveness finding says nothing without the nodes' states, nor
@@ -91,11 +99,12 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl RunRecord {
-    /// Runs a task. Some tasks run twice, as a check of determinism.
+    /// Runs a task. Some tasks run twice, as a check of determinism. `on_failure` is called between the two runs.
     pub(super) fn run<L: FnMut() -> Option<Exceeded>>(
         work: &Work,
         task: Task,
         limits: impl Fn() -> L,
+        on_failure: impl Fn(Task, Self),
     ) -> Result<Self, ScenarioError> {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
         let scenario = &work.scenarios[task.scenario];
@@ -109,16 +118,50 @@ impl RunRecord {
         context.functions.clone_from(&work.functions);
         let mut record = run(context);
         let is_violation = record.new_signature().is_some();
+        let number = (number != seed.0).then_some(number);
+        let of_task = |record| Self { scenario: task.scenario, seed: seed.0, number, ..record };
+        if is_violation {
+            on_failure(task, of_task(Self { is_provisional: true, ..record.clone() }));
+        }
         if record.digest.is_some() && twice::is_due_at(task.seed_index, is_violation) {
+            // A trace adds little to a run of commands. Other runs would take several times as long, and most of
+            // their failures need no replay.
+            let repeat = |context| match is_violation && spec.system.commands.is_some() {
+                true => Self::with_replay(scenario, &spec, context, &mut limits()),
+                false => run(context),
+            };
             let is_watched = twice::is_watched_at(task.seed_index, work.seeds.len());
-            let second = if is_watched { twice::watched(&spec, run) } else { run(RunContext::default()) };
+            let second =
+                if is_watched { twice::watched(&spec, repeat) } else { repeat(RunContext::default()) };
             match second {
                 second @ Self { digest: None, .. } => record = second,
-                second => record.unstable = !record.agrees_with(&second),
+                second => {
+                    record.unstable = !record.agrees_with(&second);
+                    record.replay = second.replay;
+                }
             }
         }
-        let number = (number != seed.0).then_some(number);
-        Ok(Self { scenario: task.scenario, seed: seed.0, number, ..record })
+        Ok(of_task(record))
+    }
+
+    /// Records the replay too, unless the run finds new busy loops. Those need [`SavedRun::record`].
+    fn with_replay(
+        scenario: &Scenario,
+        spec: &RunSpec,
+        mut context: RunContext,
+        exceeded: &mut Ask<'_>,
+    ) -> Self {
+        let recorder = Recorder::default();
+        context.trace = Some(recorder.sink());
+        context.traces_only_content = false;
+        let result = run_spec_within(spec, context, exceeded);
+        let replay = match &result {
+            Ok(run) if run.guests.as_ref().is_none_or(|guests| guests.busy_loops == spec.busy_loops) => Some(
+                Box::new(SavedRun::of_result(scenario.source().clone(), spec.clone(), run, recorder.trail())),
+            ),
+            _ => None,
+        };
+        Self { replay, ..Self::of_result(result, scenario.usual(), scenario.known_findings()) }
     }
 
     pub(super) fn once(
@@ -128,7 +171,15 @@ impl RunRecord {
         context: RunContext,
         exceeded: &mut Ask<'_>,
     ) -> Self {
-        match run_spec_within(spec, context, exceeded).and_then(RunResult::finished) {
+        Self::of_result(run_spec_within(spec, context, exceeded), claims, known)
+    }
+
+    fn of_result(
+        result: Result<RunResult, Unfinished>,
+        claims: &[UsualClaim],
+        known: &[KnownFinding],
+    ) -> Self {
+        match result.and_then(RunResult::finished) {
             Ok(run) => Self {
                 known_finding: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
                 warnings: run.warnings,

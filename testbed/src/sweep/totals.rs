@@ -34,7 +34,7 @@ pub struct Sweep<'a> {
     pub end: End,
     /// Whether any run reached the planted bug.
     pub(super) met_bug: bool,
-    difference: Option<Difference>,
+    pub(super) difference: Option<Difference>,
 }
 
 /// The results of one scenario.
@@ -62,6 +62,8 @@ pub struct ScenarioTotals<'a> {
     work: &'a Work,
     /// The indexes of the seeds that have a run record.
     recorded: IndexSet,
+    /// Those whose record is provisional.
+    provisional: Vec<u64>,
     /// The runs that invoked an operation and passed, counted as inconclusive. They are so if no run got an answer.
     busy_passes: Tally,
     usual: UsualTally,
@@ -173,6 +175,7 @@ impl<'a> Sweep<'a> {
             properties: Properties::default(),
             work,
             recorded: IndexSet::default(),
+            provisional: Vec::new(),
             busy_passes: Tally::default(),
             usual: UsualTally::default(),
             warnings: None,
@@ -232,9 +235,24 @@ impl<'a> Sweep<'a> {
     /// # Panics
     /// If the task already has a record.
     pub fn add(&mut self, task: Task, record: &RunRecord) {
+        self.count(task, record);
+        if let Some(spec) = self.unexplained(task, record) {
+            self.difference = Some(Difference::of_spec(&spec));
+        }
+    }
+
+    /// The plan of an unstable run, if no difference is located yet.
+    pub(super) fn unexplained(&self, task: Task, record: &RunRecord) -> Option<RunSpec> {
+        let spec = || self.work.spec_again(self.scenarios[task.scenario].scenario, record.seed());
+        (record.unstable && self.difference.is_none()).then(spec)
+    }
+
+    /// Adds a record, and runs nothing.
+    pub(super) fn count(&mut self, task: Task, record: &RunRecord) {
         let (totals, index) = (&mut self.scenarios[task.scenario], task.seed_index);
         assert!(!totals.recorded.contains(index), "duplicate run record for {task:?}");
         totals.recorded.insert(index..index + 1);
+        totals.provisional.extend(record.is_provisional.then_some(index));
         record.add_to(&mut totals.tally);
         totals.usual.add(&record.usual);
         totals.properties.add(&record.properties);
@@ -261,8 +279,6 @@ impl<'a> Sweep<'a> {
         totals.unsupported_calls.extend(record.unsupported.iter().cloned());
         if record.unstable {
             totals.unstable.insert(record.seed());
-            let spec = || self.work.spec_again(totals.scenario, record.seed());
-            self.difference.get_or_insert_with(|| Difference::of_spec(&spec()));
         }
         if let (Some(signature), Some(_)) = (record.new_signature(), record.digest) {
             let details = totals.details.entry(signature.clone()).or_default();
@@ -283,7 +299,8 @@ impl<'a> Sweep<'a> {
     fn incomplete(&self) -> IndexSet {
         let mut incomplete = IndexSet::default();
         for totals in &self.scenarios {
-            let unfinished = totals.unfinished.keys().map(|index| *index..index + 1);
+            let unfinished =
+                totals.unfinished.keys().chain(&totals.provisional).map(|index| *index..index + 1);
             totals.recorded.gaps().chain(unfinished).for_each(|indexes| incomplete.insert(indexes));
         }
         incomplete

@@ -85,6 +85,21 @@ impl Work {
         limits: impl Fn() -> L + Sync,
         take: impl Fn(Task, Result<RunRecord, ScenarioError>) -> bool + Sync,
     ) {
+        self.run_with_provisional_records(tasks, workers, limits, |_, _| (), take);
+    }
+
+    /// Like [`run`](Self::run), but `on_failure` gets a provisional record before a failure runs a second time.
+    ///
+    /// A caller that cannot wait for the final record may add this one to its sweep. The finding then counts, but its
+    /// seed is not done.
+    pub fn run_with_provisional_records<L: FnMut() -> Option<Exceeded>>(
+        &self,
+        tasks: impl Iterator<Item = Task> + Send,
+        workers: &dyn Workers,
+        limits: impl Fn() -> L + Sync,
+        on_failure: impl Fn(Task, RunRecord) + Sync,
+        take: impl Fn(Task, Result<RunRecord, ScenarioError>) -> bool + Sync,
+    ) {
         let queue = Mutex::new(Some(tasks));
         let queue = || queue.lock().expect("no worker should panic while holding the task queue's lock");
         let next = || queue().as_mut()?.next();
@@ -92,7 +107,7 @@ impl Work {
         // that pulls tasks from the shared queue until it is empty.
         workers.until(usize::MAX, &|_| {
             while let Some(task) = next() {
-                if take(task, RunRecord::run(self, task, &limits)) {
+                if take(task, RunRecord::run(self, task, &limits, &on_failure)) {
                     *queue() = None;
                 }
             }

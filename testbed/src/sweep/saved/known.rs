@@ -56,9 +56,9 @@ impl RunRecordCache {
         &self.files[record.scenario]
     }
 
-    /// Stores a record, unless its run is unfinished.
+    /// Stores a record, unless its seed must run again.
     pub(super) fn append(&self, record: &RunRecord) -> io::Result<()> {
-        if record.unfinished.is_some() {
+        if record.unfinished.is_some() || record.is_provisional {
             return Ok(());
         }
         open_file(self.file(record))?.write_all(record.line().as_bytes())

@@ -12,6 +12,7 @@ pub mod shards;
 
 use std::io;
 use std::path::Path;
+use std::sync::mpsc;
 
 pub use draft::Draft;
 pub use error::SweepError;
@@ -19,8 +20,12 @@ pub use replays::ReplayFolder;
 pub use scenario_files::scenario_files;
 
 use super::isolated::Question;
-use super::{RunRecord, Sweep, SweepFinding, Task};
-use crate::replay::ReplayError;
+use super::{RunRecord, Sweep, SweepFinding, Task, Work};
+use crate::replay::{ReplayError, SavedRun};
+use crate::report::Verdict;
+use crate::scenario::Source;
+use crate::spec::RunSpec;
+use crate::twice::Difference;
 use known::RunRecordCache;
 
 /// Receives the news of a running sweep.
@@ -36,6 +41,12 @@ pub trait Observer {
 
     /// A merge has added all run records of one shard.
     fn on_shard_merged(&mut self, sweep: &Sweep<'_>);
+
+    /// Calls `run`, which repeats a failure for its replay or its difference. An interrupted observer may return
+    /// early. The sweep then goes on without that result.
+    fn repeat(&mut self, run: Box<dyn FnOnce() + Send>) {
+        run();
+    }
 }
 
 /// Adds run records to a [`Sweep`], and saves the replays of its failures.
@@ -98,7 +109,10 @@ impl SweepStore {
         record: &RunRecord,
         observer: &mut dyn Observer,
     ) {
-        sweep.add(task, record);
+        sweep.count(task, record);
+        if let Some(spec) = sweep.unexplained(task, record) {
+            sweep.difference = repeated(observer, move || Difference::of_spec(&spec));
+        }
         let (Some(signature), Some(digest)) = (record.new_signature(), record.digest) else {
             return;
         };
@@ -109,10 +123,7 @@ impl SweepStore {
             .expect("Sweep::add should have stored details for this violation's signature");
         let spec = || sweep.work.spec_again(totals.scenario, record.seed());
         let source = totals.scenario.source();
-        let replay = |spec| {
-            let of_child = sweep.work.ask_child(&spec, Question::Replay(source.clone())).and_then(Result::ok);
-            of_child.unwrap_or_else(|| crate::replay::SavedRun::record(source.clone(), spec))
-        };
+        let replay = |spec| replay_of(record, sweep.work, source, spec, observer);
         let saved = self.folder.keep_recorded(&mut details.replays, digest, spec, replay);
         let finding = totals.finding(signature);
         if finding.group.seeds == 1 {
@@ -122,4 +133,39 @@ impl SweepStore {
             observer.on_replay_not_saved(&error);
         }
     }
+}
+
+/// The fullest replay for which the observer waits.
+fn replay_of(
+    record: &RunRecord,
+    work: &Work,
+    source: &Source,
+    spec: RunSpec,
+    observer: &mut dyn Observer,
+) -> Option<SavedRun> {
+    if let Some(replay) = record.replay.as_deref() {
+        return Some(replay.clone());
+    }
+    let unrecorded = record.finding().zip(record.digest).map(|(finding, digest)| {
+        SavedRun::unrecorded(source.clone(), spec.clone(), Verdict::Violation(finding.clone()), digest)
+    });
+    if record.is_provisional {
+        return unrecorded;
+    }
+    let (work, source) = (work.clone(), source.clone());
+    let recorded = repeated(observer, move || {
+        let of_child = work.ask_child(&spec, Question::Replay(source.clone())).and_then(Result::ok);
+        of_child.unwrap_or_else(|| SavedRun::record(source, spec))
+    });
+    recorded.or(unrecorded)
+}
+
+/// The result of `run`, if the observer waits for it.
+fn repeated<T: Send + 'static>(
+    observer: &mut dyn Observer,
+    run: impl FnOnce() -> T + Send + 'static,
+) -> Option<T> {
+    let (sender, result) = mpsc::channel();
+    observer.repeat(Box::new(move || drop(sender.send(run()))));
+    result.try_recv().ok()
 }

@@ -11,6 +11,7 @@ use crate::replay::{ReplayError, ReplayFile, SavedRun};
 use crate::scenario::Source;
 use crate::spec::RunSpec;
 use crate::sweep::{SavedReplays, UnsavedReplay};
+use crate::trail::Trail;
 
 const REPLAYS_PER_FINDING: usize = 10;
 /// The size of the file that probes for free space, about that of a replay.
@@ -62,15 +63,19 @@ impl ReplayFolder {
         digest: Digest,
         spec: impl FnOnce() -> RunSpec,
     ) -> Result<(), ReplayError> {
-        self.keep_recorded(replays, digest, spec, |spec| SavedRun::record(source.clone(), spec))
+        self.keep_recorded(replays, digest, spec, |spec| Some(SavedRun::record(source.clone(), spec)))
     }
 
-    pub(super) fn keep_recorded(
+    /// Like [`keep`](Self::keep), but `record` makes the replay. If it returns `None`, nothing is saved.
+    ///
+    /// # Errors
+    /// As [`keep`](Self::keep).
+    pub fn keep_recorded(
         &self,
         replays: &mut SavedReplays,
         digest: Digest,
         spec: impl FnOnce() -> RunSpec,
-        record: impl FnOnce(RunSpec) -> SavedRun,
+        record: impl FnOnce(RunSpec) -> Option<SavedRun>,
     ) -> Result<(), ReplayError> {
         if replays.attempts >= REPLAYS_PER_FINDING {
             return Ok(());
@@ -78,9 +83,11 @@ impl ReplayFolder {
         replays.attempts += 1;
         let spec = spec();
         let (seed, path) = (spec.seed, self.path.join(file_name(&spec, digest)));
-        if !matches!(ReplayFile::load_with_commands(&path), Ok(ReplayFile::Run(saved)) if saved.spec == spec)
-        {
-            let replay = SavedRun { seedbed: self.version.clone(), ..record(spec) };
+        // An interrupted sweep may have saved the file without a trail.
+        let is_whole = |saved: &SavedRun| saved.spec == spec && saved.trail != Trail::default();
+        if !matches!(ReplayFile::load_with_commands(&path), Ok(ReplayFile::Run(saved)) if is_whole(&saved)) {
+            let Some(replay) = record(spec) else { return Ok(()) };
+            let replay = SavedRun { seedbed: self.version.clone(), ..replay };
             if let Err(error) = replay.save(&path) {
                 replays.lost.get_or_insert(Box::new(UnsavedReplay { error: error.to_string(), replay }));
                 return Err(error);
