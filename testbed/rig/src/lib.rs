@@ -86,3 +86,18 @@ fn run(future: std::pin::Pin<&mut dyn Future<Output = ()>>) {
 pub async fn sleep(duration: Duration) {
     tokio::time::sleep(duration).await;
 }
+
+/// Drops `future` and returns `None` once `is_over` holds. A cluster that the future owns then kills its servers.
+pub async fn until<T>(is_over: impl Fn() -> bool, future: impl Future<Output = T>) -> Option<T> {
+    tokio::select! {
+        biased;
+        output = future => Some(output),
+        () = wait_for(is_over) => None,
+    }
+}
+
+async fn wait_for(condition: impl Fn() -> bool) {
+    while !condition() {
+        sleep(Duration::from_millis(50)).await;
+    }
+}

@@ -20,11 +20,13 @@ use tokio::time::{Instant, sleep};
 
 use self::nemesis::Nemesis;
 use self::workload::Workload;
-use crate::RigError;
 use crate::cluster::{Cluster, Launch};
+use crate::{RigError, until, wait_for};
 
 /// How long servers have to start, or to recover from a fault.
 const RECOVERY: Duration = Duration::from_secs(30);
+/// How long a stopped run has for the recovery and the final reads.
+const WIND_DOWN: Duration = Duration::from_secs(1);
 
 /// What to do.
 #[derive(Clone, Debug)]
@@ -110,6 +112,8 @@ impl Torture {
 
     /// Runs until the time is over or `stop` is set. Calls `on_fault` as each fault begins.
     ///
+    /// A second after `stop`, the servers are killed. The history may then lack the final reads.
+    ///
     /// # Errors
     /// If the servers cannot be started.
     pub async fn run(
@@ -128,27 +132,56 @@ impl Torture {
         boxed(|| async move {
             let cluster = Cluster::new(&self.folder, self.nodes, 0)?;
             let addresses: Vec<_> = cluster.nodes().map(|node| cluster.address(node)).collect();
-            let mut nemesis = Nemesis::start(self, cluster).await?;
+            let is_stopped = || stop.load(Ordering::Relaxed);
+            let Some(mut nemesis) = until(is_stopped, Nemesis::start(self, cluster)).await.transpose()?
+            else {
+                return Ok(Tortured { history: History::default(), faults: BTreeMap::new(), failure: None });
+            };
             let began = Instant::now();
             let workload = Workload::new(self, began);
-            let faults = async {
-                while began.elapsed() < self.time && !stop.load(Ordering::Relaxed) {
-                    nemesis.inject_fault(began.elapsed(), |what| on_fault(began.elapsed(), what)).await?;
+            let mut failure = None;
+            let whole = async {
+                let faults = async {
+                    while began.elapsed() < self.time && !is_stopped() {
+                        let on_fault = |what: &str| on_fault(began.elapsed(), what);
+                        nemesis.inject_fault(began.elapsed(), is_stopped, on_fault).await?;
+                    }
+                    until(is_stopped, sleep(nemesis::REST)).await;
+                    Ok(())
+                };
+                let mut ended = tokio::select! {
+                    biased;
+                    ended = faults => ended,
+                    never = workload.run(&addresses) => match never {},
+                };
+                if ended.is_ok() {
+                    ended = workload.read_all(&addresses).await;
                 }
-                sleep(nemesis::REST).await;
-                Ok(())
+                // A scheduler may signal every process of its job, and so the servers too.
+                let is_real = |error: &RigError| !(is_stopped() && is_shutdown(error));
+                failure = [nemesis.check(), ended].into_iter().filter_map(Result::err).find(is_real);
+                nemesis.stop_servers().await;
             };
-            let ended = tokio::select! {
+            let cut_off = async {
+                wait_for(is_stopped).await;
+                sleep(WIND_DOWN).await;
+            };
+            tokio::select! {
                 biased;
-                ended = faults => ended,
-                never = workload.run(&addresses) => match never {},
-            };
-            let failure = match ended {
-                Ok(()) => workload.read_all(&addresses).await.err(),
-                Err(failure) => Some(failure),
-            };
-            let (faults, exited) = nemesis.finish().await;
-            Ok(Tortured { history: workload.into_history(), faults, failure: exited.or(failure) })
+                () = whole => {}
+                () = cut_off => {}
+            }
+            Ok(Tortured { history: workload.into_history(), faults: nemesis.finish(), failure })
         })
     }
+}
+
+/// Whether a server has ended as it would after SIGTERM.
+fn is_shutdown(error: &RigError) -> bool {
+    let RigError::Exited { status, .. } = error else { return false };
+    #[cfg(unix)]
+    if std::os::unix::process::ExitStatusExt::signal(status) == Some(rustix::process::Signal::TERM.as_raw()) {
+        return true;
+    }
+    status.success()
 }

@@ -7,9 +7,9 @@ use contract::NodeId;
 use tokio::time::sleep;
 
 use super::{RECOVERY, Torture, Untested};
-use crate::RigError;
 use crate::cluster::{Cluster, Launch};
 use crate::proxy::{LinkState, Proxy};
+use crate::{RigError, until};
 
 /// The least time between a recovery and the next fault.
 pub(super) const REST: Duration = Duration::from_millis(200);
@@ -138,13 +138,17 @@ impl<'a> Nemesis<'a> {
         self.deck.pop().expect("the refilled fault list cannot be empty: KillLeader is always possible")
     }
 
-    /// Lets the cluster work a while, injects a fault, heals it, and waits for the recovery.
+    /// Lets the cluster work a while, injects a fault, heals it, and waits for the recovery. Once `is_stopped`
+    /// holds, it goes straight to the recovery.
     pub(super) async fn inject_fault(
         &mut self,
         now: Duration,
+        is_stopped: impl Fn() -> bool,
         on_fault: impl Fn(&str),
     ) -> Result<(), RigError> {
-        sleep(REST.mul_f64(1.0 + self.random.f64())).await;
+        if until(&is_stopped, sleep(REST.mul_f64(1.0 + self.random.f64()))).await.is_none() {
+            return Ok(());
+        }
         let leader = self.cluster.settle(RECOVERY).await?;
         let nodes = u32::from(self.torture.nodes);
         // Spread the upgrades over the run, so that every mix of old and new builds gets some faults.
@@ -180,7 +184,7 @@ impl<'a> Nemesis<'a> {
             Fault::CutLink => self.set_links(cut, &[leader, follower]),
             Fault::SlowLinks => self.set_links(slow, &[]),
         }
-        sleep(lasts).await;
+        until(&is_stopped, sleep(lasts)).await;
         if fault == Fault::PauseLeader {
             self.cluster.pause(leader, false);
         }
@@ -206,10 +210,17 @@ impl<'a> Nemesis<'a> {
         self.cluster.settle(RECOVERY).await.map(drop)
     }
 
-    /// Stops the servers. Returns the faults by kind, and the error of a server that had ended by itself.
-    pub(super) async fn finish(mut self) -> (BTreeMap<&'static str, u32>, Option<RigError>) {
-        let exited = self.cluster.check().err();
+    /// Fails if a server has ended by itself.
+    pub(super) fn check(&mut self) -> Result<(), RigError> {
+        self.cluster.check()
+    }
+
+    pub(super) async fn stop_servers(&mut self) {
         self.cluster.stop(&Vec::from_iter(self.cluster.nodes())).await;
-        (self.fault_counts, exited)
+    }
+
+    /// Kills the servers that still run, and returns the faults by kind.
+    pub(super) fn finish(self) -> BTreeMap<&'static str, u32> {
+        self.fault_counts
     }
 }
