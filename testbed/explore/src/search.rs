@@ -79,6 +79,11 @@ pub trait Running {
     fn stop(&self);
     /// Waits for the end.
     fn finish(self: Box<Self>) -> Outcome;
+
+    /// The outcome so far, without waiting for the queued states. `None` if only [`finish`](Self::finish) can tell it.
+    fn partial_outcome(&self) -> Option<Outcome> {
+        None
+    }
 }
 
 /// Starts one of stateright's checkers. It ends at the first invariant that it sees broken.
@@ -99,6 +104,13 @@ fn progress<R: Replica>(checker: &impl Checker<SystemModel<R>>) -> Progress {
         // The `stateright` crate counts the states on a path, but we report its actions, which are one fewer.
         depth: (checker.max_depth() as u64).saturating_sub(1),
     }
+}
+
+/// The outcome of a search that has neither ended nor found anything.
+fn open_outcome<R: Replica>(checker: &impl Checker<SystemModel<R>>) -> Outcome {
+    let (reached, missed) = checker.model().situations();
+    let laws = Invariant::ALL.map(Invariant::name).to_vec();
+    Outcome { progress: progress(checker), complete: false, laws, reached, missed, found: None }
 }
 
 struct SearchHandle<R: Replica, C> {
@@ -143,14 +155,12 @@ impl<R: Replica, C: Checker<SystemModel<R>>> Running for SearchHandle<R, C> {
                 }
             }
         });
-        let (reached, missed) = system.situations();
-        Outcome {
-            progress: progress(&checker),
-            complete: !stopped && found.is_none(),
-            laws: Invariant::ALL.map(Invariant::name).to_vec(),
-            reached,
-            missed,
-            found,
-        }
+        Outcome { complete: !stopped && found.is_none(), found, ..open_outcome(&checker) }
+    }
+
+    fn partial_outcome(&self) -> Option<Outcome> {
+        let is_broken =
+            Invariant::ALL.iter().any(|invariant| self.checker.discovery(invariant.name()).is_some());
+        (!is_broken).then(|| open_outcome(&self.checker))
     }
 }
