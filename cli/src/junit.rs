@@ -5,6 +5,7 @@
 use std::fs;
 use std::path::Path;
 
+use crate::interrupt;
 use crate::problem::Problem;
 use crate::xml::XmlElement;
 
@@ -30,5 +31,7 @@ pub(crate) fn save(
         .attribute("errors", errors)
         .attribute("failures", failures);
     let document = root.children([describe(suite).children(cases)]).document();
-    document.and_then(|xml| fs::write(path, xml)).map_err(|error| Problem::Write(path.to_owned(), error))
+    document
+        .and_then(|xml| interrupt::defer(|| fs::write(path, xml)))
+        .map_err(|error| Problem::Write(path.to_owned(), error))
 }

@@ -73,6 +73,8 @@ pub(crate) fn cpu_watch(most: Duration) -> impl FnMut() -> Option<Exceeded> {
 
 /// Carries out the one run for which a sweep has started this process.
 pub(crate) fn serve_isolated_run() -> ExitCode {
+    #[cfg(unix)]
+    crate::interrupt::exit_with_parent();
     let served =
         testbed::sweep::isolated::serve(|time, memory| Box::new(Limits { time, memory, jobs: 1 }.watch()));
     served.map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)

@@ -14,6 +14,7 @@ use testbed::view::export;
 use testbed::view::page::{self, Chapter, Packed};
 use testbed::{Exceeded, RunContext, RunResult, Unfinished};
 
+use crate::interrupt;
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::term::{OutputStream, Terminal};
@@ -104,7 +105,8 @@ impl HtmlReportArgs {
     ) -> Result<(), Problem> {
         let Some(path) = self.path() else { return Ok(()) };
         let html = page::html(&chapters());
-        fs::write(path, &html).map_err(|error| Problem::Write(path.to_owned(), error))?;
+        interrupt::defer(|| fs::write(path, &html))
+            .map_err(|error| Problem::Write(path.to_owned(), error))?;
         term.write(
             OutputStream::Stderr,
             &format!("report      {} ({})\n", path.display(), bytes(html.len() as u64)),
@@ -239,9 +241,7 @@ impl VisualizationWriter<'_> {
         }
         for (path, export) in args.exports() {
             let write = |mut file: BufWriter<File>| export(&timeline, &mut file).and_then(|()| file.flush());
-            File::create(path)
-                .map(BufWriter::new)
-                .and_then(write)
+            interrupt::defer(|| File::create(path).map(BufWriter::new).and_then(write))
                 .map_err(|error| Problem::Write(path.to_owned(), error))?;
         }
         let note = |text: &str| term.write(OutputStream::Stderr, &format!("note        {text}\n"));

@@ -22,6 +22,8 @@ mod hunt;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "images"))]
 mod images;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod interrupt;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod known;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod labs;

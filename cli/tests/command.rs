@@ -355,8 +355,20 @@ fn interrupted_sweep_prints_resume_command() {
     let dir = TestDir::new("interrupt");
     let rows = format!("{SCENARIO}[[row]]\nname = \"a\"\n[[row]]\nname = \"b\"\n");
     fs::write(dir.0.join("rows.toml"), rows).expect("the test file should be writable");
-    let asked =
-        ["--row", "b", "--set", IMPOSSIBLE, "--require-sometimes", "--max-failures", "3", "--out", "found"];
+    // With several jobs, a cancelled run could leave a gap in the seeds.
+    let asked = [
+        "--row",
+        "b",
+        "--set",
+        IMPOSSIBLE,
+        "--require-sometimes",
+        "--jobs",
+        "1",
+        "--max-failures",
+        "3",
+        "--out",
+        "found",
+    ];
     let mut sweep = dir.command(&[&["sweep", "rows.toml", "--seeds", "100.."], &asked[..]].concat());
     let mut child =
         sweep.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("seedbed should start");

@@ -25,7 +25,7 @@ use super::{reject_unreachable_bug, reproduce};
 use crate::args::CompareArgs;
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_on_interrupt};
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::scenarios;
@@ -141,7 +141,8 @@ pub(crate) fn run(args: &CompareArgs, term: &Terminal) -> Result<Exit, Problem> 
         term.json(&export::document(&comparison));
     }
     if let Some(path) = &args.csv {
-        export::write_csv(path, &comparison).map_err(|error| Problem::Write(path.clone(), error.into()))?;
+        interrupt::defer(|| export::write_csv(path, &comparison))
+            .map_err(|error| Problem::Write(path.clone(), error.into()))?;
     }
     let out = Terminal::people(args.json);
     term.write(out, &summary::text(&comparison, out, term));
@@ -173,6 +174,7 @@ fn compare<'a>(
         let (cell, seed) = (index % cells.len(), seeds.get((index / cells.len()) as u64));
         let outcomes =
             cells[cell].scenario.spec(seed, args.changes.bug).map(|spec| run_cell(&spec, curves.get(cell)));
+        let Some(outcomes) = outcomes.transpose() else { return true };
         let (failed, (results, line)) = (outcomes.is_err(), &mut *progress.lock().expect(POISONED));
         results.push((index, outcomes));
         line.show(format!("{} of {} runs", count(results.len() as u64), count(total as u64)));
@@ -180,7 +182,9 @@ fn compare<'a>(
     });
     let (mut results, _) = progress.into_inner().expect(POISONED);
     results.sort_by_key(|(index, _)| *index);
-    let (complete_seeds, interrupted) = (results.len() / cells.len(), results.len() < total);
+    // A cancelled run leaves a gap.
+    let before_gap = (0..).zip(&results).take_while(|(expected, (index, _))| expected == index).count();
+    let (complete_seeds, interrupted) = (before_gap / cells.len(), results.len() < total);
     let (mut measured, mut whole_runs) = (vec![Vec::new(); cells.len()], vec![Vec::new(); cells.len()]);
     for (index, outcomes) in results {
         let (warm, whole) = outcomes?;
@@ -197,14 +201,17 @@ fn compare<'a>(
 }
 
 /// Returns the outcome after the warm-up, and that of the whole run. If `curves` is given, adds the run to them.
-fn run_cell(spec: &RunSpec, curves: Option<&Mutex<Curves>>) -> (Outcome, Outcome) {
+/// Returns `None` after a signal.
+fn run_cell(spec: &RunSpec, curves: Option<&Mutex<Curves>>) -> Option<(Outcome, Outcome)> {
+    let (context, cancelled) = (RunContext::default(), &mut interrupt::cancellation);
     let run = match curves {
-        None => testbed::run_spec(spec, RunContext::default()),
+        None => testbed::run_spec_within(spec, context, cancelled).ok()?,
         Some(curves) => {
-            let (run, timeline) = show::record(spec, Keep::OPERATIONS, None);
+            let (run, timeline) =
+                show::record_within(spec, context, Keep::OPERATIONS, None, cancelled).ok()?;
             curves.lock().expect(POISONED).add(&timeline);
             run
         }
     };
-    (Outcome::measured(&run), Outcome::of(&run.report))
+    (!interrupt::is_requested()).then(|| (Outcome::measured(&run), Outcome::of(&run.report)))
 }

@@ -16,7 +16,7 @@ use testbed::{Bugs, registry};
 
 use crate::args::{ExploreArgs, SearchOrder};
 use crate::exit::Exit;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_on_interrupt};
 use crate::memory::MemoryUsage;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
@@ -126,7 +126,8 @@ fn explore(
     let (mut end, mut depth) = (StopReason::Done, None);
     // This channel serves as a timer: nothing is sent on it, so each receive waits for its timeout.
     let (_never, tick) = mpsc::channel::<()>();
-    while !running.is_done() {
+    let mut partial = None;
+    while !running.is_done() && partial.is_none() {
         assert_eq!(tick.recv_timeout(TICK), Err(RecvTimeoutError::Timeout));
         let (progress, memory) = (running.progress(), MemoryUsage::read());
         line.tick(progress, watch.elapsed(), memory);
@@ -143,9 +144,17 @@ fn explore(
             (end, depth) = (why, Some(progress.depth));
             running.stop();
         }
+        // A stopped search still checks and frees its queued states, which takes seconds for each gigabyte.
+        if interrupt::is_older_than(interrupt::PATIENCE) {
+            partial = running.partial_outcome();
+        }
     }
     line.finish();
-    let outcome = running.finish();
+    if partial.is_some() {
+        // Some states of the last depth may still be queued.
+        depth = depth.and_then(|depth| depth.checked_sub(1));
+    }
+    let outcome = partial.unwrap_or_else(|| running.finish());
     // Report a fully explored depth only for a single-threaded breadth-first search. Other searches visit deeper
     // states before they have finished the shallower ones.
     let depth = depth.filter(|_| search == Search { order: Order::Breadth, threads: 1 });

@@ -3,27 +3,29 @@
 mod share;
 mod summary;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Mutex, OnceLock};
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use testbed::hunt::{Hunt, Trial};
+use testbed::replay::SavedRun;
 use testbed::report::Finding;
+use testbed::scenario::Source;
 use testbed::shrink::Workers;
 use testbed::sweep::saved::ReplayFolder;
 use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
 use testbed::usual::Shift;
-use testbed::{RunContext, Seed, Verdict};
+use testbed::{RunContext, RunSpec, Seed, Verdict};
 
 use super::sweep::args::RunSelectionArgs;
 use super::sweep::progress::{ProgressReporter, RunCounts};
 use crate::args::{JOBS_MAX, LimitArgs};
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_on_interrupt};
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
@@ -68,6 +70,9 @@ pub(crate) struct HuntArgs {
     json: bool,
 }
 
+/// Runs the trial with a number. Returns `None` if a signal cancels it.
+type RunTrial<'a> = dyn Fn(u64) -> Result<Option<Trial>, Problem> + Sync + 'a;
+
 /// The results of a hunt so far.
 #[derive(Default)]
 struct HuntResults {
@@ -101,7 +106,6 @@ struct HuntDriver<'a> {
     share: Option<SharedFolder>,
     time: Option<Duration>,
     watch: Stopwatch,
-    interrupted: Arc<AtomicBool>,
     progress: Mutex<(ProgressReporter, RunCounts)>,
 }
 
@@ -110,6 +114,7 @@ pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
     let work = RunSelectionArgs { scenarios, changes, ..RunSelectionArgs::default() }.load()?;
     let folder = ReplayFolder::open(&args.out, VERSION)?;
     let time = args.time.or(args.runs.is_none().then_some(Duration::from_secs(60)));
+    stop_on_interrupt();
     let driver = HuntDriver {
         args,
         pool: ThreadPool::of(args.jobs),
@@ -117,7 +122,6 @@ pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
         share: args.share.then(|| SharedFolder::open(args)).transpose()?,
         time,
         watch: Stopwatch::start(),
-        interrupted: stop_on_interrupt(),
         progress: Mutex::new((
             ProgressReporter::start(args.runs, time, None, term),
             RunCounts { runs: 0, violations: 0 },
@@ -141,14 +145,17 @@ impl HuntDriver<'_> {
         folder: &ReplayFolder,
     ) -> Result<End, Problem> {
         loop {
-            if let Some(end) = results.end(self.args).or_else(|| self.stop_reason()) {
+            if interrupt::is_requested() {
+                return Ok(End::Interrupted);
+            }
+            if let Some(end) = results.end(self.args).or(self.is_late().then_some(End::Time)) {
                 return Ok(end);
             }
             // Pick the scenario with the fewest simulated events, so that all scenarios get equal work.
             let hunt =
                 hunts.iter_mut().min_by_key(|hunt| hunt.events()).expect("a hunt has at least one scenario");
             let mut taken = Vec::new();
-            for (number, trial) in hunt.round().zip(self.round(hunt, results)?) {
+            for (number, trial) in self.round(hunt, results)? {
                 if results.end(self.args).is_none() {
                     results.add(hunt, number, &trial, folder)?;
                     taken.push(trial);
@@ -163,26 +170,48 @@ impl HuntDriver<'_> {
         }
     }
 
-    fn stop_reason(&self) -> Option<End> {
-        let is_late = self.time.is_some_and(|time| self.watch.elapsed() >= time);
-        self.interrupted.load(Ordering::Relaxed).then_some(End::Interrupted).or(is_late.then_some(End::Time))
+    fn is_late(&self) -> bool {
+        self.time.is_some_and(|time| self.watch.elapsed() >= time)
     }
 
-    /// The trials of a round, in order. The last ones are missing if the search ends.
-    fn round(&self, hunt: &Hunt<'_>, results: &HuntResults) -> Result<Vec<Trial>, Problem> {
+    /// The trials of a round, by number. The last ones are missing if the search ends.
+    fn round(&self, hunt: &Hunt<'_>, results: &HuntResults) -> Result<BTreeMap<u64, Trial>, Problem> {
+        let failures = Mutex::new(Vec::new());
         let run = |number| {
-            let trial = hunt.run(number, &mut self.limits.watch())?;
+            let mut exceeded = self.limits.watch();
+            let trial = hunt.run(number, &mut || interrupt::cancellation().or_else(&mut exceeded))?;
+            if interrupt::is_requested() {
+                return Ok(None);
+            }
+            if results.new_finding(hunt, &trial).is_some() {
+                failures.lock().expect("no run panics with the lock").push((number, trial.clone()));
+            }
             let (progress, counts) =
                 &mut *self.progress.lock().expect("a worker panicked while holding the progress lock");
             counts.runs = (counts.runs + 1).min(self.args.runs.unwrap_or(u64::MAX));
             progress.tick(self.watch.elapsed(), || *counts);
-            Ok(trial)
+            Ok(Some(trial))
         };
-        let (round, should_stop) = (hunt.round(), || self.stop_reason().is_some());
+        let mut trials = BTreeMap::from_iter(hunt.round().zip(self.first_trials(hunt, results, &run)?));
+        // A cancelled trial must not hide the findings of later ones.
+        if interrupt::is_requested() {
+            trials.extend(failures.into_inner().expect("no run panics with the lock"));
+        }
+        Ok(trials)
+    }
+
+    /// The trials of a round, up to the first one that is missing.
+    fn first_trials(
+        &self,
+        hunt: &Hunt<'_>,
+        results: &HuntResults,
+        run: &RunTrial<'_>,
+    ) -> Result<Vec<Trial>, Problem> {
+        let (round, should_stop) = (hunt.round(), || interrupt::is_requested() || self.is_late());
         let wanted =
             (round.end - round.start).min(self.args.runs.map_or(u64::MAX, |runs| runs - results.runs));
         if let Some(share) = &self.share {
-            return share.round(hunt, wanted, &self.pool, &run, &should_stop);
+            return share.round(hunt, wanted, &self.pool, run, &should_stop);
         }
         let trials: Vec<OnceLock<Result<Trial, Problem>>> = (0..wanted).map(|_| OnceLock::new()).collect();
         let is_last = |trial: &Trial| {
@@ -190,8 +219,8 @@ impl HuntDriver<'_> {
                 && results.new_finding(hunt, trial).is_some()
         };
         self.pool.until(trials.len(), &|index| {
-            trials[index].get_or_init(|| run(round.start + index as u64)).as_ref().map_or(true, is_last)
-                || should_stop()
+            let Some(trial) = run(round.start + index as u64).transpose() else { return true };
+            trials[index].get_or_init(|| trial).as_ref().map_or(true, is_last) || should_stop()
         });
         trials.into_iter().map_while(OnceLock::into_inner).collect()
     }
@@ -232,14 +261,13 @@ impl HuntResults {
             return Ok(());
         }
         let (spec, mut kept) = (hunt.spec(number)?, SavedReplays::default());
-        if testbed::run_spec(&spec, RunContext::default()).report.digest != trial.digest {
-            self.difference = Some(Difference::of_spec(&spec));
-        }
+        self.difference = difference(spec.clone(), trial);
         if let Some(finding) = finding {
             let (scenario, seed, branches) = (spec.scenario.clone(), spec.seed, spec.branches().count());
             let has_commands = spec.system.commands.is_some();
+            let record = |spec| Some(replay(hunt.scenario().source().clone(), spec, trial));
             // Ignore a save error: the unsaved replay stays in `kept`, and the summary prints it.
-            let _ = folder.keep(&mut kept, hunt.scenario().source(), trial.digest, || spec);
+            let _ = folder.keep_recorded(&mut kept, trial.digest, || spec, record);
             self.found.push(HuntFinding {
                 scenario,
                 finding,
@@ -252,4 +280,20 @@ impl HuntResults {
         }
         Ok(())
     }
+}
+
+/// Repeats a trial, and returns where it differs. A run that ends after a signal proves nothing.
+fn difference(spec: RunSpec, trial: &Trial) -> Option<Difference> {
+    let digest = trial.digest;
+    interrupt::wait_for(move || {
+        let run =
+            testbed::run_spec_within(&spec, RunContext::default(), &mut interrupt::cancellation).ok()?;
+        (run.report.digest != digest && !interrupt::is_requested()).then(|| Difference::of_spec(&spec))
+    })?
+}
+
+/// No seed repeats a trial with branches. So even an interrupted hunt needs a replay.
+fn replay(source: Source, spec: RunSpec, trial: &Trial) -> SavedRun {
+    let unrecorded = SavedRun::unrecorded(source.clone(), spec.clone(), trial.verdict.clone(), trial.digest);
+    interrupt::wait_for(move || SavedRun::record(source, spec)).unwrap_or(unrecorded)
 }

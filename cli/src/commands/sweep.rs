@@ -31,6 +31,7 @@ use testbed::sweep::{End, Sweep};
 use testbed::units::format_duration;
 
 use crate::exit::Exit;
+use crate::interrupt;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 use crate::term::Terminal;
@@ -98,7 +99,11 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
         Ok(is_enough.then_some(End::Failures).or(is_late.then_some(End::Time)))
     });
     drop(progress);
-    sweep.end = *ended.as_ref().unwrap_or(&End::Refused);
+    sweep.end = match ended {
+        Ok(_) if interrupt::is_requested() => End::Interrupted,
+        Ok(end) => end,
+        Err(_) => End::Refused,
+    };
     let took = watch.elapsed();
     let go_on = go_on(&args, &sweep, took);
     let report = SweepReport { sweep, took, go_on };
@@ -106,7 +111,7 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
     if args.pack {
         bundles::write(&report.sweep, Terminal::people(args.output.json.is_some()), term);
     }
-    ended.map(|_| exit)
+    ended.map(|_| if interrupt::is_requested() { Exit::Interrupted } else { exit })
 }
 
 /// Checks the output files before the work starts.

@@ -29,7 +29,7 @@ pub(super) fn text(comparison: &Comparison<'_>, out: OutputStream, term: &Termin
     if experiment.chosen.is_empty() && !experiment.is_matrix() {
         parts.extend(differences(comparison, folder));
     }
-    if variants.names.len() > 1 {
+    if variants.names.len() > 1 && !variants.outcomes[0].is_empty() {
         parts.push(format!("{}\n", term.paint(out, Style::Bold, claims(&conclusion))));
     }
     if comparison.interrupted {

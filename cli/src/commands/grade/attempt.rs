@@ -18,7 +18,7 @@ use testbed::{Bug, RunContext, RunSpec, Seed, Verdict};
 use super::GradeArgs;
 use crate::args::LimitArgs;
 use crate::commands::{record, replay_line};
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_on_interrupt};
 use crate::labs::LabTest;
 use crate::limits::{Limits, cpu_watch};
 use crate::problem::Problem;
@@ -124,7 +124,8 @@ impl<'a> Grader<'a> {
     fn save(&self, test: &LabTest, scenario: &Scenario, run: FailedRun) -> Result<TestFailure, Problem> {
         let write = |extension, text: &str| {
             let path = file_of(self.args, test, extension);
-            let written = fs::create_dir_all(&self.args.out).and_then(|()| fs::write(&path, text));
+            let written =
+                fs::create_dir_all(&self.args.out).and_then(|()| interrupt::defer(|| fs::write(&path, text)));
             written.map_err(|error| Problem::Write(path.clone(), error)).map(|()| path)
         };
         let (seed, file) = (run.spec.seed, write("toml", &scenario.source().text)?);
@@ -161,7 +162,12 @@ impl<'a> Grader<'a> {
 fn run(spec: RunSpec, limits: Limits, cpu_time: Duration) -> Option<FailedRun> {
     let mut memory = limits.watch();
     let mut time = cpu_watch(cpu_time);
-    let ended = testbed::run_spec_within(&spec, RunContext::default(), &mut || memory().or_else(&mut time));
+    let mut exceeded = || interrupt::cancellation().or_else(&mut memory).or_else(&mut time);
+    let ended = testbed::run_spec_within(&spec, RunContext::default(), &mut exceeded);
+    // A cancelled run is no failure. It is no pass either, because an interrupted test gets no result.
+    if interrupt::is_requested() {
+        return None;
+    }
     let (verdict, extent) = match ended.and_then(testbed::RunResult::finished) {
         Ok(testbed::RunResult { report, .. }) => {
             let is_small = report.fired.is_empty() && report.operations.invoked <= SMALL_OPERATIONS;

@@ -14,7 +14,8 @@ use testbed::hunt::{Hunt, Trial};
 use testbed::shrink::Workers;
 use testbed::sweep::saved::{Draft, fingerprint};
 
-use super::HuntArgs;
+use super::{HuntArgs, RunTrial};
+use crate::interrupt;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 
@@ -48,7 +49,7 @@ impl SharedFolder {
         hunt: &Hunt<'_>,
         wanted: u64,
         workers: &dyn Workers,
-        run: &(dyn Fn(u64) -> Result<Trial, Problem> + Sync),
+        run: &RunTrial<'_>,
         should_stop: &(dyn Fn() -> bool + Sync),
     ) -> Result<Vec<Trial>, Problem> {
         let (source, round) = (hunt.scenario().source(), hunt.round());
@@ -62,8 +63,9 @@ impl SharedFolder {
             workers.until(parts.len(), &|part| {
                 let (first, path) = (parts[part], path(parts[part]));
                 if !should_stop() && failed.get().is_none() && !path.exists() && is_mine(&path) {
-                    let trials: Result<Vec<_>, _> =
+                    let trials: Result<Option<Vec<_>>, _> =
                         (first..round.end.min(first + TRIALS_PER_PART)).map(run).collect();
+                    let Some(trials) = trials.transpose() else { return true };
                     let published = trials
                         .and_then(|it| publish(&path, &it).map_err(|error| Problem::Write(path, error)));
                     let _ = published.map_err(|problem| failed.set(problem));
@@ -78,7 +80,7 @@ impl SharedFolder {
         // workers have died, and run the missing parts here.
         let waited = Stopwatch::start();
         run_missing(&|path| {
-            while !path.exists() && waited.elapsed() < CLAIM_TIMEOUT {
+            while !path.exists() && waited.elapsed() < CLAIM_TIMEOUT && !interrupt::is_requested() {
                 #[expect(
                     clippy::disallowed_methods,
                     reason = "workers on other machines can only be observed by polling"

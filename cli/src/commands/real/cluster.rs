@@ -1,7 +1,6 @@
 //! `seedbed cluster`: real servers on this machine, until Ctrl-C.
 
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use clap::{ValueHint, value_parser};
@@ -12,7 +11,7 @@ use server::{Directory, MemberState, NODES_MAX, Protocol, members_of_folder};
 use super::ServerOptions;
 use super::members::{self, MemberCommand};
 use crate::exit::Exit;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_servers_on_interrupt};
 use crate::problem::Problem;
 use crate::term::{OutputStream, Style, Terminal};
 
@@ -38,7 +37,7 @@ pub(crate) fn run(args: &ClusterArgs, term: &Terminal) -> Result<Exit, Problem> 
     if let Some(change) = &args.change {
         return rig::block_on(members::run(change, term));
     }
-    let stop = stop_on_interrupt();
+    stop_servers_on_interrupt();
     let launch = args.server.launch("local", &[])?;
     rig::block_on(async {
         let mut cluster = Cluster::new(&args.data, args.nodes, args.port)?;
@@ -47,9 +46,12 @@ pub(crate) fn run(args: &ClusterArgs, term: &Terminal) -> Result<Exit, Problem> 
             cluster.start(node, &launch)?;
         }
         follow_members(&mut cluster, args, &|_| ()).await?;
-        let watched = watch(&mut cluster, args, &stop, term).await;
-        cluster.stop(&Vec::from_iter(cluster.nodes())).await;
-        watched?;
+        let watched = rig::until(interrupt::is_requested, watch(&mut cluster, args, term)).await;
+        let nodes = Vec::from_iter(cluster.nodes());
+        // No server may outlive the deadline. One that is killed recovers at its next start.
+        rig::until(|| interrupt::is_older_than(interrupt::PATIENCE), cluster.stop(&nodes)).await;
+        cluster.kill(&nodes);
+        watched.transpose()?;
         term.write(OutputStream::Stdout, &format!("stopped; the data stays in {}\n", args.data.display()));
         Ok(Exit::Holds)
     })
@@ -93,15 +95,10 @@ async fn follow_members(
 }
 
 /// Prints each change of leader. A node that ends later stays down, so that users can watch a failover.
-async fn watch(
-    cluster: &mut Cluster,
-    args: &ClusterArgs,
-    stop: &AtomicBool,
-    term: &Terminal,
-) -> Result<(), Problem> {
+async fn watch(cluster: &mut Cluster, args: &ClusterArgs, term: &Terminal) -> Result<(), Problem> {
     let say = |text: String| term.write(OutputStream::Stdout, &format!("{text}\n"));
     let (mut is_up, mut last_printed) = (false, None);
-    while !stop.load(Ordering::Relaxed) {
+    while !interrupt::is_requested() {
         match cluster.check() {
             Err(RigError::Exited { node, status, log, .. })
                 if (is_up || has_majority(cluster, args).await)

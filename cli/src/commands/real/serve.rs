@@ -13,7 +13,7 @@ use tracing::level_filters::LevelFilter;
 
 use super::{ADDRESS, ServerOptions, address, node};
 use crate::exit::Exit;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::stop_servers_on_interrupt;
 use crate::problem::Problem;
 use crate::values::table;
 
@@ -84,7 +84,7 @@ pub(crate) fn run(args: ServeArgs) -> Result<Exit, Problem> {
     let logs = tracing_subscriber::fmt().with_max_level(args.log).with_target(false).with_writer(io::stderr);
     // Ignore a failure: a program that embeds this command may have installed its own subscriber.
     let _ = logs.log_internal_errors(false).try_init();
-    let stop = stop_on_interrupt();
+    let stop = stop_servers_on_interrupt();
     if args.stop_with_stdin {
         let stop = Arc::clone(&stop);
         #[expect(clippy::disallowed_methods, reason = "this crate owns the threads")]

@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
+use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{ValueHint, value_parser};
@@ -17,7 +17,7 @@ use testbed::checker::{Budget, Verdict, judge_kv};
 
 use super::{ServerOptions, scratch};
 use crate::exit::Exit;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_on_interrupt};
 use crate::problem::Problem;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{command_line, count, counted, myself, span};
@@ -138,7 +138,7 @@ pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> 
     };
     let torture = args.torture(&shown)?;
     let tortured = match rig::block_on(torture.run(&stop, log_fault)) {
-        Ok(tortured) => tortured,
+        Ok(tortured) => Arc::new(tortured),
         Err(error) => {
             // Keep the folder, because the error message may refer to a server's log in it. I/O errors do not refer to
             // a log, so delete the folder after those.
@@ -146,9 +146,16 @@ pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> 
             return Err(error.into());
         }
     };
-    let verdict = judge_kv(&tortured.history, Budget::default())
-        .expect("a torture client should have at most one operation in flight");
-    let (exit, mut text, mut document) = summary(args, &tortured, &verdict, term);
+    let shared = Arc::clone(&tortured);
+    let verdict = interrupt::wait_for(move || {
+        judge_kv(&shared.history, Budget::default())
+            .expect("a torture client should have at most one operation in flight")
+    });
+    let (exit, mut text, mut document) = summary(args, &tortured, verdict.as_ref(), term);
+    let is_interrupted = exit != Exit::Violation && interrupt::is_requested();
+    if is_interrupted {
+        text += "  interrupted, so the final reads may be missing\n";
+    }
     let untested = torture.untested(&tortured);
     document["untested"] = untested.iter().map(|it| json!({ "what": it.what, "why": it.why })).collect();
     // A violation stands whatever else was left out.
@@ -164,7 +171,8 @@ pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> 
         let (history, recording) = (shown.join("history.jsonl"), Recording::of_kv(&tortured.history));
         for (path, text) in [(&history, jsonl::write(&recording)), (&shown.join("faults.log"), log.take().0)]
         {
-            fs::write(path, text).map_err(|error| Problem::Write(path.clone(), error))?;
+            interrupt::defer(|| fs::write(path, text))
+                .map_err(|error| Problem::Write(path.clone(), error))?;
         }
         let again = command_line(&[myself(), "check".to_owned(), history.display().to_string()]);
         text += &format!("kept        {}\ncheck       {again}\n", shown.display());
@@ -174,7 +182,7 @@ pub(crate) fn run(args: &TortureArgs, term: &Terminal) -> Result<Exit, Problem> 
         term.json(&document);
     }
     term.write(Terminal::people(args.json), &text);
-    Ok(if exit == Exit::Holds && stop.load(Ordering::Relaxed) { Exit::Interrupted } else { exit })
+    Ok(if is_interrupted { Exit::Interrupted } else { exit })
 }
 
 /// The labels of a field with several lines.
@@ -185,13 +193,13 @@ fn labels(first: &str) -> impl Iterator<Item = &str> {
 fn summary(
     args: &TortureArgs,
     tortured: &Tortured,
-    verdict: &Verdict,
+    verdict: Option<&Verdict>,
     term: &Terminal,
 ) -> (Exit, String, serde_json::Value) {
     let Tortured { history, faults, failure } = tortured;
     let (invoked, (answered, written)) = (history.operations() as u64, tortured.answered());
     let (exit, style, word, why) = match (verdict, failure) {
-        (Verdict::Violation(violation), _) => {
+        (Some(Verdict::Violation(violation)), _) => {
             let window = violation.window.iter().map(|line| format!("    {line}\n"));
             (
                 Exit::Violation,
@@ -201,11 +209,16 @@ fn summary(
             )
         }
         (_, Some(_)) => (Exit::Violation, Style::Red, "violation", String::new()),
-        (Verdict::Unknown(why), None) => (Exit::Inconclusive, Style::Yellow, "unknown", format!("  {why}\n")),
-        (Verdict::Ok, None) if written == 0 => {
+        (None, None) => {
+            (Exit::Inconclusive, Style::Yellow, "unknown", "  the check did not finish\n".to_owned())
+        }
+        (Some(Verdict::Unknown(why)), None) => {
+            (Exit::Inconclusive, Style::Yellow, "unknown", format!("  {why}\n"))
+        }
+        (Some(Verdict::Ok), None) if written == 0 => {
             (Exit::Inconclusive, Style::Yellow, "unknown", "  no write was acknowledged\n".to_owned())
         }
-        (Verdict::Ok, None) => (Exit::Holds, Style::Green, "ok", String::new()),
+        (Some(Verdict::Ok), None) => (Exit::Holds, Style::Green, "ok", String::new()),
     };
     let runs = match &args.start {
         Some(launch) => launch.program.to_string_lossy().into_owned(),

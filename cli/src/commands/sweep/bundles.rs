@@ -6,12 +6,17 @@ use testbed::replay::ReplayFile;
 use testbed::sweep::Sweep;
 
 use crate::commands::pack::{EXTENSION, pack};
+use crate::interrupt;
 use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};
 
 /// A failure to pack is shown, but must not take the place of the sweep's verdict.
 pub(super) fn write(sweep: &Sweep<'_>, out: OutputStream, term: &Terminal) {
     for finding in sweep.findings().filter(|finding| finding.scenario.commands().is_some()) {
+        if interrupt::is_requested() {
+            term.write(OutputStream::Stderr, "note        not packed; `seedbed pack` packs a replay\n");
+            return;
+        }
         if let Some(Err(problem)) = finding.details.replays.first().map(|path| write_one(path, out, term)) {
             problem.show(term);
         }

@@ -39,7 +39,13 @@ pub(super) fn all<'a>(sweep: &Sweep<'a>) -> Vec<SweepCaveat<'a>> {
 }
 
 pub(super) fn of_sweep<'a>(sweep: &Sweep<'a>) -> Vec<SweepCaveat<'a>> {
-    sweep.caveats().iter().map(|caveat| note(None, caveat)).collect()
+    let of_caveat = |caveat: &Caveat| match caveat {
+        Caveat::SeedsMissing if sweep.seeds_left().is_none() => {
+            SweepCaveat { text: "interrupted at its end".to_owned(), ..note(None, caveat) }
+        }
+        _ => note(None, caveat),
+    };
+    sweep.caveats().iter().map(of_caveat).collect()
 }
 
 pub(super) fn of_scenario<'a>(sweep: &Sweep<'a>, totals: &ScenarioTotals<'a>) -> Vec<SweepCaveat<'a>> {

@@ -9,6 +9,7 @@ use testbed::view::wording::plain;
 use super::summary::{pace, progress, simulated, title, verdicts};
 use super::{SweepReport, finding, notes};
 use crate::exit::Exit;
+use crate::interrupt;
 use crate::text::{as_called, count, counted};
 
 /// This many findings are shown with a run. They share the page's size limit.
@@ -17,10 +18,12 @@ const RUNS_MAX: usize = 10;
 pub(super) fn chapters(report: &SweepReport<'_>) -> Vec<Packed> {
     let sweep = &report.sweep;
     let chapters = 1 + sweep.findings().take(RUNS_MAX).count();
-    let runs = sweep.findings().take(RUNS_MAX).map(|found| {
-        let spec = found.spec();
-        let (run, timeline) = show::record(&spec, Keep::default(), None);
-        show::result_chapter(&spec, &run, finding::command(&found)).pack(Some(timeline), chapters)
+    let runs = sweep.findings().take(RUNS_MAX).filter_map(|found| {
+        let (spec, command) = (found.spec(), finding::command(&found));
+        interrupt::wait_for(move || {
+            let (run, timeline) = show::record(&spec, Keep::default(), None);
+            show::result_chapter(&spec, &run, command).pack(Some(timeline), chapters)
+        })
     });
     [summary(report).pack(None, chapters)].into_iter().chain(runs).collect()
 }

@@ -14,6 +14,7 @@ use testbed::sweep::{Sweep, SweepFinding};
 use super::args::JsonFormat;
 use super::finding;
 use super::json::event;
+use crate::interrupt;
 use crate::stopwatch::Stopwatch;
 use crate::term::{OutputStream, Terminal};
 use crate::text::{count, counted, one_line, short, span};
@@ -139,6 +140,10 @@ impl Observer for ProgressReporter {
 
     fn on_record_not_saved(&mut self, file: &Path, error: &io::Error) {
         self.say(&format!("{}: {error}; further results are not saved for --resume", file.display()));
+    }
+
+    fn repeat(&mut self, run: Box<dyn FnOnce() + Send>) {
+        interrupt::wait_for(run);
     }
 
     fn on_shard_merged(&mut self, sweep: &Sweep<'_>) {

@@ -1,14 +1,18 @@
 //! Runs tasks on several threads, and passes their run records to the calling thread.
 
-use std::sync::atomic::Ordering;
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError, Sender, SyncSender};
 use std::time::Duration;
 use std::{iter, panic, thread};
 
+use testbed::Exceeded;
+use testbed::scenario::ScenarioError;
 use testbed::sweep::{End, RunRecord, Task, Work};
 
 use crate::args::LimitArgs;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_on_interrupt};
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::thread_pool::{ThreadPool, threads};
@@ -17,17 +21,29 @@ use crate::thread_pool::{ThreadPool, threads};
 const TICK: Duration = Duration::from_millis(100);
 /// Workers wait while this many run records are queued, so a slow disk cannot fill the memory.
 const QUEUED_MAX: usize = 1024;
+/// Short runs may finish within this time of a signal, so that the seeds that are done have no gaps.
+const GRACE: Duration = Duration::from_millis(500);
+
+enum Message {
+    /// A run has failed, and is now repeated.
+    Provisional(Task, RunRecord),
+    /// The worker waits until the receipt, if any, is dropped.
+    Done(Task, Result<RunRecord, ScenarioError>, Option<Sender<()>>),
+    Cancelled,
+}
 
 /// Calls `take` with each task and its run record, and with `None` at the start and when idle.
 ///
-/// A signal, an error or an [`End`] from `take` stops the work. Runs that have begun still finish, and are taken.
+/// An error or an [`End`] from `take` stops the work. Runs that have begun still finish, and are taken. A signal
+/// cancels them, and only those that have already failed once are taken.
 pub(crate) fn run(
     work: &Work,
-    mut tasks: impl Iterator<Item = Task> + Send,
+    mut tasks: impl Iterator<Item = Task> + Send + 'static,
     jobs: Option<u16>,
     mut take: impl FnMut(Option<(Task, RunRecord)>) -> Result<Option<End>, Problem>,
 ) -> Result<End, Problem> {
-    let stop = stop_on_interrupt();
+    stop_on_interrupt();
+    let stop = Arc::new(AtomicBool::new(false));
     let limits = Limits::new(LimitArgs { timeout: work.timeout, memory: work.memory }, threads(jobs))?;
     let mut ended = Ok(None);
     let mut note = |taken: Result<Option<End>, Problem>| match taken {
@@ -38,31 +54,62 @@ pub(crate) fn run(
         _ => ended = taken,
     };
     note(take(None));
-    thread::scope(|scope| {
-        let (sender, results) = mpsc::sync_channel(QUEUED_MAX);
-        let until_stop = iter::from_fn(|| if stop.load(Ordering::Relaxed) { None } else { tasks.next() });
-        let pool = scope.spawn(move || {
-            let send = |task, result: Result<RunRecord, _>| {
-                // A failure may end the sweep, but its replay takes as long as several runs. So its worker waits until
-                // the receipt is dropped.
-                let is_failure = result.as_ref().is_ok_and(|record| record.finding().is_some());
-                let (receipt, taken) = is_failure.then(mpsc::channel::<()>).unzip();
-                let is_over = sender.send((task, result, receipt)).is_err();
-                let _ = taken.map(|taken| taken.recv());
-                is_over
-            };
-            work.run(until_stop, &ThreadPool::of(jobs), || limits.watch(), send);
-        });
-        loop {
-            match results.recv_timeout(TICK) {
-                Ok((task, Ok(record), _receipt)) => note(take(Some((task, record)))),
-                Ok((_, Err(error), _)) => note(Err(error.into())),
-                Err(RecvTimeoutError::Timeout) => note(take(None)),
-                Err(RecvTimeoutError::Disconnected) => break,
+    let (sender, messages) = mpsc::sync_channel(QUEUED_MAX);
+    let (work, stop) = (work.clone(), Arc::clone(&stop));
+    #[expect(clippy::disallowed_methods, reason = "a scope would wait for a run that cannot poll")]
+    let pool = thread::spawn(move || {
+        let is_stopped = || stop.load(Ordering::Relaxed) || interrupt::is_requested();
+        let until_stop = iter::from_fn(|| if is_stopped() { None } else { tasks.next() });
+        run_tasks(&work, until_stop, &ThreadPool::of(jobs), limits, &sender);
+        tasks
+    });
+    let mut provisional = BTreeMap::new();
+    let mut has_cancelled = false;
+    let is_done = loop {
+        match messages.recv_timeout(TICK) {
+            Ok(Message::Provisional(task, record)) => drop(provisional.insert(task, record)),
+            Ok(Message::Done(task, Ok(record), _receipt)) => {
+                provisional.remove(&task);
+                note(take(Some((task, record))));
+            }
+            Ok(Message::Done(_, Err(error), _)) => note(Err(error.into())),
+            Ok(Message::Cancelled) => has_cancelled = true,
+            Err(RecvTimeoutError::Timeout) if interrupt::is_older_than(interrupt::PATIENCE) => break false,
+            Err(RecvTimeoutError::Timeout) => note(take(None)),
+            Err(RecvTimeoutError::Disconnected) => {
+                let mut rest = pool.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
+                break rest.next().is_none() && !has_cancelled;
             }
         }
-        // Join explicitly to keep a worker's panic message. `thread::scope` would replace it with a generic one.
-        pool.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
+    };
+    for failure in provisional {
+        note(take(Some(failure)));
+    }
+    Ok(ended?.unwrap_or(if is_done { End::Done } else { End::Interrupted }))
+}
+
+fn run_tasks(
+    work: &Work,
+    tasks: impl Iterator<Item = Task> + Send,
+    pool: &ThreadPool,
+    limits: Limits,
+    sender: &SyncSender<Message>,
+) {
+    // A scheduler may signal every process of its job. So a run with processes proves nothing if it ends later.
+    let has_processes = !work.isolation.is_empty() || work.scenarios.iter().any(|it| it.commands().is_some());
+    let is_cancelled = || interrupt::is_older_than(if has_processes { Duration::ZERO } else { GRACE });
+    let watch = || {
+        let mut exceeded = limits.watch();
+        move || if is_cancelled() { Some(Exceeded::Cancelled) } else { exceeded() }
+    };
+    let send = |message| sender.send(if is_cancelled() { Message::Cancelled } else { message }).is_ok();
+    let on_failure = |task, record| _ = send(Message::Provisional(task, record));
+    work.run_with_provisional_records(tasks, pool, watch, on_failure, |task, result| {
+        // A failure may end the sweep, but its replay takes as long as several runs. So its worker waits.
+        let is_failure = result.as_ref().is_ok_and(|record| record.finding().is_some());
+        let (receipt, taken) = is_failure.then(mpsc::channel).unzip();
+        let is_over = !send(Message::Done(task, result, receipt));
+        let _ = taken.map(|taken| taken.recv());
+        is_over
     });
-    Ok(ended?.unwrap_or(if tasks.next().is_some() { End::Interrupted } else { End::Done }))
 }

@@ -12,7 +12,7 @@ use rig::sample::Speed;
 
 use super::{ServerOptions, scratch};
 use crate::exit::Exit;
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt::{self, stop_on_interrupt};
 use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};
 use crate::text::{short, span, table};
@@ -71,7 +71,9 @@ pub(crate) fn run(args: &CalibrateArgs, term: &Terminal) -> Result<Exit, Problem
     for round in 1..=args.runs {
         term.write(OutputStream::Stderr, &format!("measuring, round {round} of {}\n", args.runs));
         let folder = scratch(&args.data, "calibrate-")?;
-        match rig::block_on(Round::measure(folder.path(), &cases, args.time, &stop)) {
+        let measure = Round::measure(folder.path(), &cases, args.time, &stop);
+        let measured = rig::block_on(rig::until(interrupt::is_requested, measure));
+        match measured.unwrap_or(Err(MeasureError::Interrupted)) {
             Ok(round) => rounds.push(round),
             Err(MeasureError::Interrupted) => return Ok(Exit::Interrupted),
             Err(MeasureError::Start(error)) => return Err(error.into()),
@@ -94,7 +96,7 @@ pub(crate) fn run(args: &CalibrateArgs, term: &Terminal) -> Result<Exit, Problem
     {
         term.write(OutputStream::Stdout, &format!("{name:<17}{value}\n"));
     }
-    fs::write(&args.out, scenario::text(&profile)).map_err(unwritable)?;
+    interrupt::defer(|| fs::write(&args.out, scenario::text(&profile))).map_err(unwritable)?;
     term.write(OutputStream::Stdout, &format!("wrote {}\n", args.out.display()));
     if args.compare {
         term.write(OutputStream::Stdout, &compare(&profile, &rounds, 2 * simulated)?);
