@@ -192,3 +192,22 @@ fn torture_kills_a_server_that_never_answers() {
     let job = Job::start(&dir, "torture --start sh\tmute.sh\t{port}\t{data}").await_child("sleep");
     has(&job.ctrl_c().exits(75).out, &["verdict unknown", "interrupted"]);
 }
+
+#[test]
+fn shrink_saves_its_best_failure_while_a_run_is_stuck() {
+    let Some(dir) = with_guest("shrink", SPINNER) else { return };
+    // Only a candidate without the kill gets as far as the guest.
+    let scenario = "name = 'stuck'
+        service.a.command = \"sh -c 'mkdir lock && sleep 1000'\"
+        test.finally = '/usr/bin/python3 guest.py'
+        fault = [
+            { kind = 'slow-disk', target = 'a-1', at = '1s', for = '1s' },
+            { kind = 'kill', target = 'a-1', at = '8s', restart-after = '1ms' },
+        ]";
+    dir.write("stuck.toml", scenario);
+    let job = Job::start(&dir, "shrink stuck.toml --jobs 1 --out small.json").await_child("guest.py");
+    let out = job.await_computation().ctrl_c().exits(75).out;
+    has(&out, &["before 2 faults", "after 1 fault,", "stopped before reaching a minimum"]);
+    dir.line("replay small.json --allow-commands").exits(1).field("reproduced");
+    has(&dir.read("small.json"), &["\"fingerprints\"", "/mkdir"]);
+}

@@ -143,7 +143,7 @@ pub fn shrink(
     workers: &dyn Workers,
     proceed: impl FnMut(Progress) -> bool,
 ) -> Result<Shrunk, DoesNotFail> {
-    let ShrunkRun { spec, report, before, after, runs, cut_short } =
+    let ShrunkRun { spec, report, before, after, runs, cut_short, .. } =
         shrink_spec(&plan.into(), effort, workers, proceed)?;
     Ok(Shrunk { plan: spec.into(), report, before, after, runs, cut_short })
 }

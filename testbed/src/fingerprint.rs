@@ -1,8 +1,8 @@
 //! Fingerprints of everything outside the simulation on which a run of commands depends.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use bundle::{EntryKind, Host};
 use run::commands::examine_host;
@@ -40,7 +40,11 @@ pub struct Fingerprints {
 impl Fingerprints {
     /// The fingerprints of a run that has just ended.
     pub fn of(guests: &GuestReport) -> Self {
-        let mut this = Self { host: guests.host.clone(), ..Self::default() };
+        Self::of_paths(guests.host.clone(), &guests.host_paths)
+    }
+
+    pub(crate) fn of_paths(host: Host, paths: &BTreeSet<PathBuf>) -> Self {
+        let mut this = Self { host, ..Self::default() };
         if let Ok(host) = examine_host() {
             this.cpu = host.cpu_model;
             this.cpuid_breakpoints = !host.hides_rdrand;
@@ -48,7 +52,7 @@ impl Fingerprints {
             this.kernel = host.kernel;
             this.linux = host.linux_version;
         }
-        for path in &guests.host_paths {
+        for path in paths {
             let table = if this.host.is_folder(path) { &mut this.folders } else { &mut this.files };
             table.extend(hash(&this.host, path).map(|hash| (path.display().to_string(), hash)));
         }

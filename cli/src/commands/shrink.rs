@@ -1,32 +1,31 @@
 //! `seedbed shrink`: finds the smallest spec that still fails in the same way.
 
+mod search;
+
 use std::iter;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::json;
 use testbed::RunSpec;
 use testbed::Seed;
 use testbed::bundle::Bundle;
-use testbed::scenario::{Scenario, Source};
+use testbed::scenario::Source;
 use testbed::show::result_chapter;
-use testbed::shrink::{Effort, Progress, ShrunkRun, Size, shrink_spec_apart};
+use testbed::shrink::{ShrunkRun, Size};
 
-use super::{pack, record, reject_unreachable_bug, replay_line};
+use super::{pack, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
 use crate::exit::Exit;
 use crate::file_kind::FileKind;
 use crate::guests::{self, ReplayInputs};
-use crate::interrupt::stop_on_interrupt;
+use crate::interrupt;
 use crate::problem::Problem;
-use crate::progress_line::ProgressLine;
 use crate::scenarios;
 use crate::show;
 use crate::stopwatch::Stopwatch;
 use crate::term::{OutputStream, Terminal};
 use crate::text::{as_called, counted, span};
-use crate::thread_pool::ThreadPool;
 
 /// Shrinks a failing spec and saves the result as a replay.
 pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -40,31 +39,23 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
         views.finish()
     };
     let watch = Stopwatch::start();
-    let stop = stop_on_interrupt();
-    let mut line = ProgressLine::new(term);
-    line.begin("repeating the failure");
-    let proceed = |progress: Progress| {
-        line.show(format!("{}, down to {} simulated", counted(progress.runs, "run"), size(&progress.size)));
-        !stop.load(Ordering::Relaxed)
-    };
-    // This version may be unable to parse the scenario of an old replay.
-    let scenario = source.parse().ok();
-    let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
-    let effort = Effort { runs: args.max_runs, ..Effort::default() };
-    let shrunk = shrink_spec_apart(&spec, known, effort, &ThreadPool::of(args.jobs), proceed);
-    drop(line);
+    let result = search::run(args, &source, &spec, term);
     guests::warn_of_misses(&spec);
     let out = Terminal::people(args.json);
-    let shrunk = match shrunk {
-        Ok(shrunk) => shrunk,
-        Err(passes) => {
+    let (shrunk, replay) = match result {
+        None => {
+            term.write(out, "interrupted before the first result; nothing is saved\n");
+            return Ok(Exit::Interrupted);
+        }
+        Some(Ok(result)) => result,
+        Some(Err(passes)) => {
             term.write(out, &format!("nothing to shrink: {passes}\n"));
             show_run(&spec, as_called())?;
             return Ok(Exit::of(&passes.verdict));
         }
     };
     let path = args.out.clone().unwrap_or_else(|| default_output_path(&args.target, &shrunk.spec));
-    record(source, shrunk.spec.clone()).save(&path)?;
+    interrupt::defer(|| replay.save(&path))?;
     if args.json {
         let document = json!({
             "replay": path, "before": shrunk.before, "after": shrunk.after, "runs": shrunk.runs,
@@ -73,8 +64,12 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
         term.json(&document);
     }
     term.write_summary(out, &text(&shrunk, &path, watch.elapsed(), out, term));
+    // A report needs another run.
+    if interrupt::is_requested() {
+        return Ok(Exit::Interrupted);
+    }
     show_run(&shrunk.spec, replay_line(&path, shrunk.spec.system.commands.is_some()))?;
-    Ok(if stop.load(Ordering::Relaxed) { Exit::Interrupted } else { Exit::of(&shrunk.report.verdict) })
+    Ok(Exit::of(&shrunk.report.verdict))
 }
 
 fn load(args: &ShrinkArgs) -> Result<(Source, RunSpec), Problem> {

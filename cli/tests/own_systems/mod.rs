@@ -6,6 +6,8 @@ mod examples;
 mod faults;
 mod refusals;
 mod services;
+mod set_up;
+mod shrinking;
 mod tools;
 mod workloads;
 

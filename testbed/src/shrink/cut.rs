@@ -12,6 +12,8 @@ use crate::spec::RunSpec;
 
 /// The resolution of the search for the earliest end.
 const TIME_GRAIN: Duration = Duration::from_millis(20);
+/// A list of commands' faults or operations is cut into more pieces only while that removes a quarter of it.
+const PIECES_MAX: usize = 12;
 
 impl ShrinkSearch<'_> {
     pub(super) fn cut(&mut self) {
@@ -33,7 +35,7 @@ impl ShrinkSearch<'_> {
     }
 
     /// Drops all other expectations, and the demand for progress. A smaller run could miss them even without the bug.
-    fn expect_less(&mut self) {
+    pub(super) fn expect_less(&mut self) {
         // This changes no event, and judges only runs without a violation.
         self.best.spec.all_nodes_serve = false;
         if !self.needs_whole_run()
@@ -53,7 +55,7 @@ impl ShrinkSearch<'_> {
     }
 
     /// Stops the retirement of keys. With it, each dropped write moves the later ones to other keys.
-    fn keep_keys(&mut self) {
+    pub(super) fn keep_keys(&mut self) {
         let mut spec = self.best.spec.clone();
         // Without any limit, the keys would get other names.
         for limit in spec.key_accesses.iter_mut().filter_map(|access| access.writes_per_key.as_mut()) {
@@ -85,9 +87,10 @@ impl ShrinkSearch<'_> {
     }
 
     /// Delta debugging: leaves out all of a list, then halves, and so on down to single elements.
-    fn reduce<T: Clone>(&mut self, mut list: Vec<T>, put: impl Fn(&mut RunSpec, Vec<T>)) {
+    pub(super) fn reduce<T: Clone>(&mut self, mut list: Vec<T>, put: impl Fn(&mut RunSpec, Vec<T>)) {
         let mut chunk = list.len();
         while chunk > 0 && !self.stopped {
+            let before = list.len();
             let mut from = 0;
             while from < list.len() {
                 let starts: Vec<usize> = (from..list.len()).step_by(chunk).collect();
@@ -101,6 +104,10 @@ impl ShrinkSearch<'_> {
                 let Some(index) = self.first(shorter) else { break };
                 from = starts[index];
                 list.drain(from..(from + chunk).min(list.len()));
+            }
+            // Finer pieces would double the runs, for ever smaller gains.
+            if self.has_commands() && before / chunk >= PIECES_MAX && list.len() > before * 3 / 4 {
+                return;
             }
             chunk /= 2;
         }

@@ -166,7 +166,7 @@ fn draw_length(was: Duration, rng: &mut ChaCha8Rng) -> Duration {
 }
 
 /// Draws targets: the original ones if those nodes exist, or random ones.
-fn draw_aim(aim: &Targets, nodes: u16, rng: &mut ChaCha8Rng) -> Targets {
+pub(super) fn draw_aim(aim: &Targets, nodes: u16, rng: &mut ChaCha8Rng) -> Targets {
     let there = aim.targets().iter().all(|target| !matches!(target, Target::Node(node) if node.0 > nodes));
     if there && rng.random_bool(0.4) {
         return aim.clone();

@@ -64,7 +64,27 @@ fn rounded(spec: &RunSpec, index: usize) -> RunSpec {
     spec
 }
 
-fn without(spec: &RunSpec, index: usize) -> RunSpec {
+/// The spec in which each fault ends at once.
+pub(super) fn briefest(spec: &RunSpec) -> RunSpec {
+    let mut brief = spec.clone();
+    for lasts in brief.faults_mut().filter_map(|fault| fault.action.lasts.as_mut()) {
+        *lasts = Draw::Fixed(lasts.max().min(SHORT));
+    }
+    brief
+}
+
+/// The spec in which each fault, and the load, lasts longer.
+pub(super) fn lengthened(spec: &RunSpec, by: Duration) -> RunSpec {
+    let mut long = spec.clone();
+    for lasts in long.faults_mut().filter_map(|fault| fault.action.lasts.as_mut()) {
+        *lasts = Draw::Fixed(lasts.max() + by);
+    }
+    long.until = long.until + by;
+    long.quiet_from = long.quiet_from + by;
+    long
+}
+
+pub(super) fn without(spec: &RunSpec, index: usize) -> RunSpec {
     let mut spec = spec.clone();
     spec.schedule.remove(index);
     spec

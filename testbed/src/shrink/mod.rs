@@ -16,24 +16,35 @@
 //!    use an ideal disk or one key. Each reduction is tried with the current world seed, then with others. A smaller
 //!    spec is useful even if it fails for only one world seed in a hundred.
 //!
+//! Runs of commands are too slow for that. `evidence.rs` has their order of the same cuts and reductions.
+//!
 //! The result is an ordinary spec with its own digest. Effort is counted in runs and events, never in time. Among specs
 //! tried in parallel, the first success in order wins. The result therefore depends only on the spec and the effort,
 //! not on the number of threads.
 
 mod cut;
 mod draw;
+mod evidence;
 mod fault_reductions;
+mod miniature;
 mod reductions;
 mod search;
 mod stalls;
+mod timing;
 mod weight;
 mod workers;
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
 use contract::Time;
 
-use crate::report::{FindingKind, Report, Verdict};
-use crate::scenario::KnownFinding;
+use crate::fingerprint::Fingerprints;
+use crate::replay::SavedRun;
+use crate::report::{FindingKind, Report, Subjects, Verdict};
+use crate::scenario::{KnownFinding, Source};
 use crate::spec::RunSpec;
+use crate::trail::Trail;
 use search::{FailingRun, ShrinkSearch};
 
 pub use crate::compat::{Shrunk, shrink};
@@ -94,6 +105,19 @@ pub struct ShrunkRun {
     pub runs: u64,
     /// Whether shrinking ran out of effort or was stopped before reaching a minimum.
     pub cut_short: bool,
+    subjects: Subjects,
+    host_paths: Option<BTreeSet<PathBuf>>,
+}
+
+impl ShrunkRun {
+    /// Its replay, without another run. Unlike [`SavedRun::record`], this leaves the [trail](SavedRun::trail) empty.
+    pub fn replay(&self, scenario: Source) -> SavedRun {
+        let mut replay = SavedRun::new(scenario, self.spec.clone(), &self.report, Trail::default());
+        replay.subjects = self.subjects.clone();
+        let host = self.spec.system.commands.as_ref().map(|it| it.host.clone()).unwrap_or_default();
+        replay.fingerprints = self.host_paths.as_ref().map(|paths| Fingerprints::of_paths(host, paths));
+        replay
+    }
 }
 
 /// The spec does not fail, so there is nothing to shrink.
@@ -129,18 +153,30 @@ pub fn shrink_spec_apart(
     workers: &dyn Workers,
     mut proceed: impl FnMut(Progress) -> bool,
 ) -> Result<ShrunkRun, DoesNotFail> {
+    shrink_spec_stepwise(spec, known, effort, workers, |best| {
+        proceed(Progress { runs: best.runs, size: best.after })
+    })
+}
+
+/// Like [`shrink_spec_apart`], but `proceed` receives the best result so far. A caller can use that at any time.
+///
+/// # Errors
+/// If the spec does not fail.
+pub fn shrink_spec_stepwise(
+    spec: &RunSpec,
+    known: &[KnownFinding],
+    effort: Effort,
+    workers: &dyn Workers,
+    mut proceed: impl FnMut(ShrunkRun) -> bool,
+) -> Result<ShrunkRun, DoesNotFail> {
     let first = FailingRun::of(spec.clone(), known);
     let Verdict::Violation(finding) = &first.report.verdict else {
         return Err(DoesNotFail { verdict: first.report.verdict });
     };
     let finding = finding.clone();
-    let before = first.size();
     let mut search = ShrinkSearch::new(first, finding, known, effort, workers, &mut proceed);
     search.exhaust();
-    let after = search.best.size();
-    let ShrinkSearch { best, runs, stopped: cut_short, .. } = search;
-    assert!(matches!(best.report.verdict, Verdict::Violation(_)), "the shrunk run must still fail");
-    Ok(ShrunkRun { spec: best.spec, report: best.report, before, after, runs, cut_short })
+    Ok(search.result())
 }
 
 /// The maximum number of draws before the first success.
@@ -149,14 +185,16 @@ const FIRST_DRAWS: u64 = 40_000;
 const MORE_DRAWS: u64 = 4_000;
 /// The number of world seeds tried for each reduction.
 const SALTS: usize = 24;
-/// A run of commands starts real processes, and takes a thousand times as long. So those three counts are divided.
-const COMMAND_DRAWS_DIVISOR: u64 = 200;
-const COMMAND_SALTS_DIVISOR: usize = 8;
+/// A run of commands starts real processes, and takes a thousand times as long.
+const COMMAND_SALTS: usize = 3;
 /// The shortest run of SQL first elects leaders and creates tables, which takes thousands of events.
 const SQL_DRAWS_DIVISOR: u64 = 40;
 
 impl ShrinkSearch<'_> {
     fn exhaust(&mut self) {
+        if self.has_commands() && !self.needs_whole_run() {
+            return self.follow_evidence();
+        }
         let generator = draw::SpecGenerator::new(&self.best);
         self.cut();
         let drawn = self.draw(&generator, 0, FIRST_DRAWS);
@@ -168,8 +206,7 @@ impl ShrinkSearch<'_> {
 
     /// Draws until `misses_max` draws in a row are unsuccessful. Returns the number of the next draw.
     fn draw(&mut self, generator: &draw::SpecGenerator, mut from: u64, misses_max: u64) -> u64 {
-        let of_simulated = if self.best.spec.sql.is_some() { SQL_DRAWS_DIVISOR } else { 1 };
-        let divisor = if self.has_commands() { COMMAND_DRAWS_DIVISOR } else { of_simulated };
+        let divisor = if self.best.spec.sql.is_some() { SQL_DRAWS_DIVISOR } else { 1 };
         let mut misses_max = misses_max / divisor;
         while !self.needs_whole_run() {
             let drawn = generator.small(&self.best, from..from + misses_max);
@@ -187,7 +224,7 @@ impl ShrinkSearch<'_> {
             if self.first(reductions.iter().cloned()).is_some() {
                 continue;
             }
-            let salts = if self.has_commands() { SALTS / COMMAND_SALTS_DIVISOR } else { SALTS };
+            let salts = if self.has_commands() { COMMAND_SALTS } else { SALTS };
             let worlds = (0..salts).flat_map(|_| &reductions);
             let salted: Vec<RunSpec> = worlds.map(|spec| self.salted(spec.clone())).collect();
             if self.first(salted).is_none() && !self.pin_stalls() {

@@ -8,11 +8,12 @@ use sim::config::{CpuConfig, Latency, NetConfig};
 use super::cut::ending;
 use super::fault_reductions::{fault_reductions, with_nodes};
 use super::search::FailingRun;
-use super::weight::ideal_disk;
+use super::timing::{first_strike, sooner};
+use super::weight::{ideal_disk, least};
 use crate::plan::nano;
 use crate::plan::{CommitMode, Isolation, KvMix, TransactionPlan};
 use crate::registry;
-use crate::spec::{RunSpec, ScheduleEntry};
+use crate::spec::RunSpec;
 
 /// How many pieces of the list of operations are left out in turn.
 const PIECES: usize = 32;
@@ -35,6 +36,15 @@ pub(super) fn reductions(best: &FailingRun, liveness: bool) -> Vec<RunSpec> {
     reductions.extend(world(&best.spec));
     reductions.retain(|spec| *spec != best.spec);
     reductions
+}
+
+/// The spec with all reductions of its world.
+pub(super) fn plainest(spec: &RunSpec) -> RunSpec {
+    let mut plain = spec.clone();
+    while let Some(plainer) = world(&plain).into_iter().find(|it| least(it) < least(&plain)) {
+        plain = plainer;
+    }
+    plain
 }
 
 fn changed(spec: &RunSpec, change: impl FnOnce(&mut RunSpec)) -> RunSpec {
@@ -71,23 +81,11 @@ fn times(best: &FailingRun) -> Vec<RunSpec> {
     for eighths in [4, 6, 7] {
         reductions.push(ending(spec, Time(spec.until.0 / 8 * eighths)));
     }
-    if let Some(first) = spec.schedule.iter().filter_map(ScheduleEntry::time).min() {
+    if let Some(first) = first_strike(spec) {
         let most = first.since(Time::ZERO + WARM_UP);
         reductions.extend([most, most / 2, most / 4].map(|by| sooner(spec, by)));
     }
     reductions
-}
-
-/// Moves all timed faults and the end earlier.
-fn sooner(spec: &RunSpec, by: Duration) -> RunSpec {
-    let earlier = |time: Time| Time::ZERO + time.since(Time::ZERO + by);
-    let mut spec = spec.clone();
-    for time in spec.schedule.iter_mut().filter_map(ScheduleEntry::time_mut) {
-        *time = earlier(*time);
-    }
-    (spec.until, spec.quiet_from) = (earlier(spec.until), earlier(spec.quiet_from));
-    spec.sort_schedule();
-    spec
 }
 
 fn clients(best: &FailingRun) -> Vec<RunSpec> {

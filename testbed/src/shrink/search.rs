@@ -1,14 +1,16 @@
 //! The search state: the lightest failing spec so far, and the effort spent.
 
+use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::sync::OnceLock;
 
-use contract::{Bugs, ClientId, Seed, Time};
+use contract::{Bugs, ClientId, EventKind, Outcome, Seed, Time};
 use run::{RunContext, RunSpec};
 
 use super::weight::{least, weight};
-use super::{Effort, Progress, Size, Workers};
+use super::{Effort, ShrunkRun, Size, Workers};
 use crate::registry;
-use crate::report::{Finding, Fired, Report, ThreadStall, Verdict};
+use crate::report::{Finding, Fired, Report, Subjects, ThreadStall, Verdict};
 use crate::scenario::KnownFinding;
 
 /// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
@@ -22,10 +24,17 @@ pub(super) struct FailingRun {
     /// Its faults and its end, in the time of the spec.
     pub(super) fired: Vec<Fired>,
     pub(super) end: Time,
+    /// When its violation showed, and when an operation first succeeded.
+    pub(super) shown_at: Time,
+    pub(super) serves_from: Time,
     pub(super) invoked: Vec<(ClientId, u64)>,
+    pub(super) witnesses: BTreeSet<(ClientId, u64)>,
     pub(super) stalls: Vec<ThreadStall>,
     /// See [`RunResult::load_start`](run::RunResult::load_start).
     pub(super) load_start: Time,
+    subjects: Subjects,
+    /// `None` if it has no commands.
+    host_paths: Option<BTreeSet<PathBuf>>,
     weight: u64,
     /// The name of the known finding that it shows.
     known: Option<String>,
@@ -35,11 +44,16 @@ impl FailingRun {
     /// Runs and weighs a spec.
     pub(super) fn of(mut spec: RunSpec, known: &[KnownFinding]) -> Self {
         let run = registry::run_spec(&spec, RunContext::default());
-        let struck = run.report.fired.iter().filter(|fired| fired.action.is_some()).count();
-        let weight = weight(&spec, struck, run.invoked.len(), run.report.simulated);
+        let weight = weight(&spec, &run.report, run.invoked.len());
         let known = KnownFinding::of_run(known, &run).map(|finding| finding.name.clone());
         let fired = run.fired_in_spec_time();
         let end = run.spec_time(run.report.simulated);
+        let shown_at = run.violated_at.map_or(end, |at| run.spec_time(at));
+        let answer =
+            run.history.events().iter().find(|it| matches!(it.kind, EventKind::Return(Outcome::Ok(_))));
+        let serves_from = answer.map_or(Time::ZERO, |answer| run.spec_time(answer.time));
+        let subjects = run.ending.violation().map(|it| (*it.subjects).clone()).unwrap_or_default();
+        let host_paths = run.guests.as_ref().map(|guests| guests.host_paths.clone());
         let guests = run.guests.unwrap_or_default();
         // Finding a loop again would take seconds in each later run.
         spec.busy_loops = guests.busy_loops;
@@ -47,10 +61,15 @@ impl FailingRun {
             spec,
             fired,
             end,
+            shown_at,
+            serves_from,
+            witnesses: run.witnesses,
             report: run.report,
             invoked: run.invoked,
             stalls: guests.stalls,
             load_start: run.load_start,
+            subjects,
+            host_paths,
             weight,
             known,
         }
@@ -90,7 +109,10 @@ pub(super) struct ShrinkSearch<'a> {
     events: u64,
     effort: Effort,
     workers: &'a dyn Workers,
-    proceed: &'a mut dyn FnMut(Progress) -> bool,
+    proceed: &'a mut dyn FnMut(ShrunkRun) -> bool,
+    /// The specs of commands that have run. Built-in runs are too many to remember, and cheap to repeat.
+    tried: Vec<RunSpec>,
+    before: Size,
     /// The number of world seeds used so far.
     salts: u64,
     /// Whether a planted bug causes the failure. If so, candidates must pass without the bug.
@@ -104,10 +126,12 @@ impl<'a> ShrinkSearch<'a> {
         known: &'a [KnownFinding],
         effort: Effort,
         workers: &'a dyn Workers,
-        proceed: &'a mut dyn FnMut(Progress) -> bool,
+        proceed: &'a mut dyn FnMut(ShrunkRun) -> bool,
     ) -> Self {
         let bug_decides = best.spec.bugs != Bugs::NONE && passes_without_its_bug(&best.spec);
         Self {
+            tried: Vec::from_iter(best.spec.system.commands.as_ref().map(|_| best.spec.clone())),
+            before: best.size(),
             best,
             finding,
             known,
@@ -131,7 +155,8 @@ impl<'a> ShrinkSearch<'a> {
         let mut specs = specs.into_iter();
         let mut before = 0;
         while !self.stopped {
-            let batch: Vec<RunSpec> = specs.by_ref().take(BATCH).collect();
+            let room = self.effort.runs.saturating_sub(self.runs).clamp(1, BATCH as u64) as usize;
+            let batch: Vec<RunSpec> = specs.by_ref().take(room).collect();
             if batch.is_empty() {
                 return None;
             }
@@ -147,9 +172,11 @@ impl<'a> ShrinkSearch<'a> {
         let outcomes: Vec<OnceLock<Option<ShrinkAttempt>>> = specs.iter().map(|_| OnceLock::new()).collect();
         let best = &self.best;
         let known = self.known;
+        let tried = &self.tried;
         let bug_decides = self.bug_decides;
         self.workers.until(specs.len(), &|index| {
-            let outcome = attempt(&specs[index], best, known, bug_decides);
+            let spec = Some(&specs[index]).filter(|spec| !tried.contains(spec));
+            let outcome = spec.and_then(|spec| attempt(spec, best, known, bug_decides));
             let better = outcome.as_ref().is_some_and(|outcome| outcome.better.is_some());
             assert!(outcomes[index].set(outcome).is_ok(), "a worker ran the same job twice");
             better
@@ -159,6 +186,9 @@ impl<'a> ShrinkSearch<'a> {
             let outcome =
                 outcome.into_inner().expect("workers must finish every job up to the first success");
             let Some(outcome) = outcome else { continue };
+            if self.has_commands() {
+                self.tried.push(specs[index].clone());
+            }
             self.runs += 1;
             self.events += outcome.events;
             if let Some(better) = outcome.better {
@@ -167,10 +197,23 @@ impl<'a> ShrinkSearch<'a> {
                 break;
             }
         }
+        let interim = ShrunkRun { cut_short: true, ..self.result() };
         let spent = self.runs >= self.effort.runs || self.events >= self.effort.events;
-        let progress = Progress { runs: self.runs, size: self.best.size() };
-        self.stopped |= !(self.proceed)(progress) || spent;
+        self.stopped |= !(self.proceed)(interim) || spent;
         found
+    }
+
+    pub(super) fn result(&self) -> ShrunkRun {
+        ShrunkRun {
+            spec: self.best.spec.clone(),
+            report: self.best.report.clone(),
+            before: self.before,
+            after: self.best.size(),
+            runs: self.runs,
+            cut_short: self.stopped,
+            subjects: self.best.subjects.clone(),
+            host_paths: self.best.host_paths.clone(),
+        }
     }
 
     /// The same spec with a new world seed.

@@ -13,12 +13,15 @@ use super::stalls::draws_stalls;
 use crate::plan::{
     CommitMode, Draw, Isolation, PlannedFault, Targets, TransactionPlan, Trigger, WorkloadPlan,
 };
+use crate::report::Report;
 use crate::spec::{RunSpec, ScheduleEntry, StallPlaces};
 
 const FAULT: u64 = 100_000;
 const TARGET: u64 = 3_000;
 const STATE_AWARE: u64 = 5_000;
 const OPERATION: u64 = 10_000;
+/// A read-back, or an operation of a test. Dropping a fault often adds many, which a shorter run then loses again.
+const UNLISTED_OPERATION: u64 = 2_000;
 const NODE: u64 = 10_000;
 const CLIENT: u64 = 4_000;
 const KEY: u64 = 1_000;
@@ -39,10 +42,14 @@ const DRAWN_PLACES: u64 = 100_000;
 const SECOND: u64 = 4_000;
 
 /// The weight of a spec, given the results of its run.
-pub(super) fn weight(spec: &RunSpec, struck: usize, operations: usize, simulated: Time) -> u64 {
+pub(super) fn weight(spec: &RunSpec, report: &Report, arrivals: usize) -> u64 {
+    let struck = report.fired.iter().filter(|fired| fired.action.is_some()).count();
     // A fault triggered by a condition is one schedule entry but can fire many times. Add weight for each extra firing.
     let more = struck.saturating_sub(spec.schedule.len()) as u64;
-    least(spec) + more * FAULT + operations as u64 * OPERATION + time(simulated)
+    let arrivals = arrivals as u64;
+    let unlisted =
+        if spec.system.commands.is_some() { report.operations.invoked.saturating_sub(arrivals) } else { 0 };
+    least(spec) + more * FAULT + arrivals * OPERATION + unlisted * UNLISTED_OPERATION + time(report.simulated)
 }
 
 /// A lower bound on the weight that needs no run.
@@ -51,7 +58,9 @@ pub(super) fn least(spec: &RunSpec) -> u64 {
     let limits = spec.key_accesses.iter().filter_map(|access| access.writes_per_key);
     let retiring = limits.filter(|limit| *limit < NonZeroU32::MAX).count() as u64 * RETIREMENT;
     let store = spec.transactions.as_ref().map_or(0, store);
-    faults(spec) + world(spec) + clients(spec) + expected + retiring + store
+    // A violation may end a run early, but each try that passes runs to the end. For commands that takes long.
+    let budget = if spec.system.commands.is_some() { time(spec.until) / 8 } else { 0 };
+    faults(spec) + world(spec) + clients(spec) + expected + retiring + store + budget
 }
 
 fn store(store: &TransactionPlan) -> u64 {

@@ -269,6 +269,8 @@ pub struct ThreadStall {
     pub place: CodePlace,
     /// It was the first thread to come there since this time.
     pub armed_at: Time,
+    /// When it came there.
+    pub began: Time,
     /// When it went on.
     pub until: Time,
 }

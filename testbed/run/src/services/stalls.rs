@@ -132,6 +132,7 @@ impl StallLog {
             node: record.node,
             place: record.site.place().clone(),
             armed_at: record.armed_at,
+            began: record.began,
             until: record.ended.unwrap_or(end),
         };
         self.records.iter().map(stall).collect()

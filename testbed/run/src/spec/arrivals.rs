@@ -68,7 +68,7 @@ impl Arrivals {
     }
 
     /// The time of each arrival.
-    pub(crate) fn times(mut self) -> impl Iterator<Item = Time> {
+    pub fn times(mut self) -> impl Iterator<Item = Time> {
         std::iter::repeat_with(move || {
             self.next_gap();
             self.latest

@@ -1,0 +1,35 @@
+//! Shrinking follows the evidence, and so needs few runs.
+
+use super::scenario;
+use crate::binaries::dir;
+
+#[test]
+fn one_late_fault_among_many_is_found_and_moved_to_the_start() {
+    let keys = "service.a.command = \"sh -c 'mkdir lock && sleep 1000'\"
+        fault = [
+            { kind = 'slow-disk', target = 'a-1', every = '300ms', for = '100ms' },
+            { kind = 'kill', target = 'a-1', at = '8s', restart-after = '500ms' },
+        ]";
+    let Some(dir) = scenario("shrink-late", keys) else { return };
+    let shrink =
+        |flags| dir.line(&format!("shrink s.toml --set budget.time=10s --json {flags}")).exits(1).json();
+    let shrunk = shrink("--jobs 1 --max-runs 30");
+    assert!(shrunk["before"]["faults"].as_u64() > Some(20), "{shrunk}");
+    assert_eq!(shrunk["after"]["faults"], 1);
+    assert!(shrunk["after"]["time"].as_u64() < Some(1_000_000_000), "{shrunk}");
+    assert_eq!(shrink("--jobs 3 --max-runs 30"), shrunk);
+}
+
+#[test]
+fn a_lost_write_keeps_only_the_operations_of_its_finding() {
+    let Some(dir) = dir("shrink-lost-write", &["redis-server"]) else { return };
+    let lossy =
+        "shrink real/redis --json --set cluster.options.appendfsync=no --set swarm={kinds=['crash'],on=1}";
+    let shrunk = dir.line(lossy).exits(1).json();
+    assert!(shrunk["before"]["operations"].as_u64() > Some(300), "{shrunk}");
+    assert!(shrunk["after"]["operations"].as_u64() <= Some(3), "{shrunk}");
+    assert!(shrunk["runs"].as_u64() < Some(80), "{shrunk}");
+    for limit in [7, 12, 17] {
+        assert_eq!(dir.line(&format!("{lossy} --max-runs {limit}")).json()["runs"], limit);
+    }
+}

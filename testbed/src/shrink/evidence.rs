@@ -1,0 +1,264 @@
+//! The search for runs of commands. One of those costs as much as a thousand built-in runs, so none is drawn blindly.
+//!
+//! The search finds the moment by which the harm is done, and keeps what lies just before it. Each change shifts the
+//! timing of real programs, so a candidate with a large gain gets several timings. A small gain gets one try.
+
+use std::time::Duration;
+
+use contract::Time;
+
+use super::Size;
+use super::cut::ending;
+use super::fault_reductions::{as_struck, briefest, lengthened, without};
+use super::miniature::miniatures;
+use super::reductions::{plainest, reductions};
+use super::search::{FailingRun, ShrinkSearch};
+use super::stalls::{draws_stalls, without_drawn_stalls};
+use super::timing::{excerpt, first_strike, last_strike, spread, starting_at};
+use crate::plan::{Draw, Trigger};
+use crate::spec::{RunSpec, ScheduleEntry};
+
+/// The lengths of the last part of a run that may hold all causes.
+const ENDS: [Duration; 3] = [Duration::from_millis(300), Duration::from_millis(800), Duration::from_secs(2)];
+/// Moved faults begin within this time after the system first serves.
+const LEAD: Duration = Duration::from_millis(400);
+/// A moved failure may take this much longer to show.
+const SLACK: Duration = Duration::from_millis(200);
+/// A smaller gain of time is not worth several runs.
+const GRAIN: Duration = Duration::from_millis(100);
+/// The tries for an earlier failure, and for one fault fewer.
+const EARLY_TRIES: u32 = 9;
+const FAULT_TRIES: u32 = 48;
+const MINIATURES_MAX: usize = 160;
+
+impl ShrinkSearch<'_> {
+    pub(super) fn follow_evidence(&mut self) {
+        self.expect_less();
+        let concrete = as_struck(&self.best, |fired| Trigger::At(fired.at));
+        self.fix_faults(concrete.clone());
+        self.cut_later_faults();
+        self.keep_keys();
+        self.move_end_forward();
+        self.cut_faults();
+        self.avoid_stalls();
+        self.cut_stalls();
+        self.cut_end();
+        self.draw_miniatures(MINIATURES_MAX / 4);
+        self.cut_faults_by_moving(&concrete.schedule);
+        self.cut_end();
+        self.move_faults_forward();
+        self.cut_operations();
+        self.draw_miniatures(MINIATURES_MAX);
+        self.polish();
+    }
+
+    /// Gives each fault the time and the targets with which it struck.
+    fn fix_faults(&mut self, concrete: RunSpec) {
+        let short = self.best.without_aftermath(&concrete);
+        if self.first(short.into_iter().chain([concrete])).is_none() {
+            self.cut_aftermath();
+        }
+    }
+
+    fn cut_aftermath(&mut self) {
+        self.first(self.best.without_aftermath(&self.best.spec));
+    }
+
+    /// Bisects for the last fault that the failure needs. A shorter run repeats all events up to its end.
+    fn cut_later_faults(&mut self) {
+        if !self.best.may_fail_sooner() {
+            return;
+        }
+        let mut starts =
+            Vec::from_iter(self.best.spec.schedule.iter().filter_map(ScheduleEntry::time).skip(1));
+        starts.dedup();
+        let mut open = &starts[..];
+        while !open.is_empty() {
+            // A short run is cheap, and a fault that does harm once tends to do it early too.
+            let middle = open.len() / 3;
+            let fails = self.accept(ending(&self.best.spec, open[middle]));
+            open = if fails { &open[..middle] } else { &open[middle + 1..] };
+        }
+        self.cut_end();
+    }
+
+    /// Ends the load soon after the last fault has begun.
+    fn cut_end(&mut self) {
+        self.cut_aftermath();
+        if !self.best.may_fail_sooner() {
+            return;
+        }
+        let spec = self.best.spec.clone();
+        let from = last_strike(&spec).unwrap_or(Time::ZERO);
+        let ends = [1, 100, 400, 800, 1_600, 3_200].map(|millis| from + Duration::from_millis(millis));
+        self.first(ends.into_iter().filter(|end| *end < spec.until).map(|end| ending(&spec, end)));
+    }
+
+    /// Tries the last part of the run at its beginning.
+    fn move_end_forward(&mut self) {
+        let spec = self.best.spec.clone();
+        // Most stalls are harmless, so a part of them proves nothing.
+        if spec.only.is_some() || spec.faults().all(|fault| draws_stalls(&spec, fault)) {
+            return;
+        }
+        let mut candidates = Vec::new();
+        for (number, length) in (0..EARLY_TRIES).zip(ENDS.into_iter().cycle()) {
+            let from = Time::ZERO + spec.until.since(Time::ZERO + length);
+            let moved = self.moved(&spec, from.min(last_strike(&spec).unwrap_or(from)), number);
+            candidates.extend((moved.until < spec.until).then_some(moved));
+        }
+        if self.first(candidates).is_some() {
+            self.cut_aftermath();
+        }
+    }
+
+    /// Tries earlier times for the faults that are left, until that stops to succeed.
+    fn move_faults_forward(&mut self) {
+        while let Some(first) = first_strike(&self.best.spec).filter(|_| self.best.spec.only.is_none()) {
+            let spec = self.best.spec.clone();
+            let room = first.since(self.best.serves_from);
+            // Each operation before the first fault is one more to read.
+            let tries = if self.best.size().operations > 0 { 2 * EARLY_TRIES } else { EARLY_TRIES };
+            let starts = (0..tries).map(|number| room.min(2 * LEAD).mul_f64(spread(number)));
+            let candidates = Vec::from_iter(
+                starts.map(|start| self.salted(starting_at(&spec, self.best.serves_from + start))),
+            );
+            if room < GRAIN || self.first(candidates).is_none() {
+                return;
+            }
+            self.cut_aftermath();
+        }
+    }
+
+    /// The part of a spec from a time on, in the timing with this number.
+    fn moved(&mut self, spec: &RunSpec, from: Time, number: u32) -> RunSpec {
+        let start = self.best.serves_from + LEAD.mul_f64(spread(number));
+        let part = excerpt(spec, from, start);
+        let mut moved = ending(&part, part.until + SLACK);
+        moved.quiet_from = moved.until;
+        moved.only = None;
+        self.salted(moved)
+    }
+
+    fn cut_faults(&mut self) {
+        // The last fault is the one after which the run first fails.
+        let mut last = self.best.spec.clone();
+        last.schedule = last.schedule.pop().into_iter().collect();
+        if self.best.spec.schedule.len() > 1 {
+            self.accept(last);
+        }
+        self.reduce(self.best.spec.schedule.clone(), |spec, schedule| spec.schedule = schedule);
+        self.cut_aftermath();
+    }
+
+    /// Stalls beside other faults mostly just add a delay. Narrowing their places would then take many runs in vain.
+    fn avoid_stalls(&mut self) {
+        let others = without_drawn_stalls(&self.best.spec);
+        if (1..self.best.spec.schedule.len()).contains(&others.schedule.len())
+            && self.first_moved(&[others], 2 * EARLY_TRIES)
+        {
+            self.cut_faults();
+        }
+    }
+
+    /// A fault may be left only because it gives another the right timing.
+    fn cut_faults_by_moving(&mut self, struck: &[ScheduleEntry]) {
+        while self.best.spec.schedule.len() > 1 {
+            let spec = &self.best.spec;
+            let fewer = Vec::from_iter((0..spec.schedule.len()).map(|index| without(spec, index)));
+            if !self.first_moved(&fewer, FAULT_TRIES / 2)
+                && !self.first_moved(&self.single_faults(struck), FAULT_TRIES)
+            {
+                return;
+            }
+            self.cut_faults();
+        }
+    }
+
+    /// A spec for each fault of the original run. Another one may do alone what the remaining ones do together.
+    fn single_faults(&self, struck: &[ScheduleEntry]) -> Vec<RunSpec> {
+        let alone = |entry: &ScheduleEntry| {
+            let mut spec = self.best.spec.clone();
+            let fault = entry.fault().filter(|fault| !fault.action.kind.stalls_threads())?;
+            let lasts = fault.action.lasts.as_ref().map_or(Duration::ZERO, Draw::max);
+            spec.schedule = vec![entry.clone()];
+            let end = entry.time()? + lasts.min(2 * LEAD) + LEAD;
+            // A miniature may have fewer nodes.
+            let has_targets = fault
+                .action
+                .aim
+                .targets()
+                .iter()
+                .all(|it| it.node().is_none_or(|node| node.0 <= spec.world.nodes));
+            has_targets.then(|| ending(&spec, end))
+        };
+        struck.iter().filter_map(alone).collect()
+    }
+
+    /// Tries specs in turn, each time at another early moment.
+    fn first_moved(&mut self, specs: &[RunSpec], tries: u32) -> bool {
+        // Two faults may only add up to one long delay.
+        let variants = specs.iter().cloned().chain(specs.iter().map(|spec| lengthened(spec, LEAD)));
+        let moved =
+            (0..tries).zip(variants.cycle()).map(|(number, spec)| self.moved(&spec, Time::ZERO, number));
+        let candidates = Vec::from_iter(moved);
+        self.first(candidates).is_some()
+    }
+
+    fn cut_operations(&mut self) {
+        let mut few = self.best.spec.clone();
+        let witnesses =
+            Vec::from_iter(self.best.invoked.iter().copied().filter(|it| self.best.witnesses.contains(it)));
+        if (1..self.best.invoked.len()).contains(&witnesses.len()) {
+            few.only = Some(witnesses);
+            self.first_in_any_timing(vec![few]);
+        }
+        self.reduce(self.best.invoked.clone(), |spec, only| spec.only = Some(only));
+    }
+
+    /// Draws miniatures until many in a row fail to help. A larger run is worth more of them, up to `most`.
+    fn draw_miniatures(&mut self, most: usize) {
+        loop {
+            let Size { faults, operations, clients, .. } = self.best.size();
+            let tries = most.min(4 * (10 * faults + operations + usize::from(clients)).saturating_sub(11));
+            if self.first(miniatures(&self.best, (self.runs * MINIATURES_MAX as u64..).take(tries))).is_none()
+            {
+                return;
+            }
+        }
+    }
+
+    /// Tries the likely reductions together, and then each other once.
+    fn polish(&mut self) {
+        self.accept(briefest(&self.best.spec));
+        self.accept(plainest(&self.best.spec));
+        let mut tried = 0;
+        loop {
+            let best = &self.best.spec;
+            let mut open = reductions(&self.best, false);
+            // The earlier steps have tried all ways to drop a fault or an operation.
+            open.retain(|it| {
+                it.schedule.len() == best.schedule.len() && it.only == best.only && it.until <= best.until
+            });
+            let Some(index) = self.first(open.into_iter().skip(tried)) else { break };
+            tried += index;
+        }
+        self.cut_aftermath();
+        // A plainer world may need fewer operations.
+        self.reduce(self.best.invoked.clone(), |spec, only| spec.only = Some(only));
+    }
+}
+
+impl FailingRun {
+    /// Ends a spec where this run's violation showed, if that is within its load.
+    fn without_aftermath(&self, spec: &RunSpec) -> Option<RunSpec> {
+        // A violation that ends the run itself gets slack for free.
+        let slack = if self.shown_at == self.end { SLACK } else { Duration::from_nanos(1) };
+        (self.shown_at + slack < spec.until).then(|| ending(spec, self.shown_at + slack))
+    }
+
+    /// Whether the final checks of a shorter run could fail. Those of clients read all keys back.
+    fn may_fail_sooner(&self) -> bool {
+        self.shown_at >= self.spec.until || self.spec.world.clients > 0
+    }
+}
