@@ -32,6 +32,11 @@ pub(crate) enum Suite {
     Recording,
     /// The time until a sweep finds each planted bug, beside another commit's. This takes about half an hour for each run.
     Bugs,
+    /// The time from a sweep of real programs to a shrunk failure, beside another commit's.
+    #[cfg(target_os = "linux")]
+    Failures,
+    /// The time and the memory for ten times the work. This needs etcd, Redis and MariaDB.
+    Growth,
     /// The README's build, beside another commit's. Each is built once.
     Build,
 }

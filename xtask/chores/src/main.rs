@@ -88,7 +88,7 @@ enum Chore {
         #[arg(long, default_value_t = 7)]
         runs: usize,
         /// Build another commit too, and compare the whole program with it in one run. `bugs` and `build` default to
-        /// version 0.2.0.
+        /// version 0.2.0, and `failures` to `HEAD`. But for `build`, the path of a built `seedbed` will do.
         #[arg(long, value_name = "REV")]
         against: Option<String>,
         /// How many rows the storage engines have.
@@ -97,7 +97,10 @@ enum Chore {
         /// With `bugs`: when a sweep gives up.
         #[arg(long, default_value_t = 60)]
         seconds: u64,
-        /// With `bugs`: only bugs with this in their names.
+        /// With `failures`: the CPU time of both programs together.
+        #[arg(long, default_value_t = 45)]
+        minutes: u64,
+        /// With `bugs`, or `world` against a commit: only rows with this in their names.
         #[arg(long, value_name = "TEXT")]
         only: Vec<String>,
     },
@@ -183,20 +186,25 @@ fn main() -> ExitCode {
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
         Chore::Conformance(options) => exit_code("conformance", conformance::run(root, &options)),
         Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
-        Chore::Bench { what, runs, rows, against, only, seconds } => {
+        Chore::Bench { what, runs, rows, against, only, seconds, minutes } => {
             let peers = root.join("xtask/peers");
             let other = against.as_deref().unwrap_or(release::BASELINE);
             let measured = match what {
                 bench::Suite::Bugs => against::bugs::run(root, other, runs, seconds, &only),
                 bench::Suite::Build => against::build::run(root, other),
-                bench::Suite::World if against.is_some() => against::runs::run(root, other, runs),
+                bench::Suite::World if against.is_some() => against::runs::run(root, other, runs, &only),
+                #[cfg(target_os = "linux")]
+                bench::Suite::Failures => {
+                    against::failures::run(root, against.as_deref().unwrap_or("HEAD"), minutes)
+                }
                 _ if against.is_some() => {
-                    Err(std::io::Error::other("`--against` goes with `world`, `bugs` or `build`"))
+                    Err(std::io::Error::other("`--against` goes with `world`, `bugs`, `failures` or `build`"))
                 }
                 bench::Suite::World => {
                     bench::run(runs);
                     Ok(())
                 }
+                bench::Suite::Growth => against::growth::run(root),
                 bench::Suite::Recording => pages::bench(root, runs),
                 bench::Suite::Peers => peers::run(&peers, runs),
                 bench::Suite::Cluster => peers::cluster(root),

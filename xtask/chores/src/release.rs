@@ -8,8 +8,10 @@ use serde_json::Value;
 
 use crate::process::output;
 
-/// The commit of 0.2.0, the oldest release with real servers. Upgrades start from it, and benchmarks use its scenarios.
+/// The commit of 0.2.0, the oldest release with real servers. Upgrades start from it.
 pub(crate) const BASELINE: &str = "cc2dbea";
+/// The commit of the latest release, 0.3.0. Benchmarks use its scenarios.
+pub(crate) const LATEST: &str = "cf37e02";
 
 /// Checks a commit out below `target/against`, in a folder with its short name.
 pub(crate) fn checkout(root: &Path, revision: &str) -> io::Result<PathBuf> {
@@ -28,6 +30,12 @@ pub(crate) fn checkout(root: &Path, revision: &str) -> io::Result<PathBuf> {
 pub(crate) fn build(tree: &Path) -> io::Result<PathBuf> {
     output(&mut cargo_build(tree, &tree.join("target")))?;
     Ok(tree.join("target/release/seedbed"))
+}
+
+/// The `seedbed` binary of a commit. The path of a binary stands for itself.
+pub(crate) fn program_of(root: &Path, revision: &str) -> io::Result<PathBuf> {
+    let path = Path::new(revision);
+    if path.is_file() { path.canonicalize() } else { build(&checkout(root, revision)?) }
 }
 
 /// Builds a checkout, and returns the name and rlib of each workspace crate that the binary links.

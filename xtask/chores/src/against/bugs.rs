@@ -3,10 +3,11 @@
 use std::io;
 use std::path::Path;
 
+use super::geometric_mean;
 use crate::cores::on_all_cores;
 use crate::kills::miss_reason;
 use crate::kills::search::{Method, Target};
-use crate::release::{build, checkout};
+use crate::release::{build, program_of};
 
 /// This tree's sweeps last so many times as long if the other commit has found the bug, so that bad luck loses none.
 const PATIENCE: u64 = 5;
@@ -38,14 +39,9 @@ struct BugTimes {
     new: SearchTimes,
 }
 
-fn geometric_mean(figures: impl ExactSizeIterator<Item = f64>) -> f64 {
-    let count = figures.len() as f64;
-    libm::exp(figures.map(libm::log).sum::<f64>() / count)
-}
-
 /// Gives each program `runs` sweeps for each bug, on its own swarms. The seeds are fresh, so no swarm is tuned to them.
 pub(crate) fn run(root: &Path, revision: &str, runs: usize, seconds: u64, only: &[String]) -> io::Result<()> {
-    let (old, new) = (build(&checkout(root, revision)?)?, build(root)?);
+    let (old, new) = (program_of(root, revision)?, build(root)?);
     let mut targets = Target::all(&old)?;
     targets.retain(|target| target.is_named_by(only));
     println!("CPU seconds, geometric mean of {runs} sweeps\n");

@@ -3,6 +3,9 @@
 
 pub(crate) mod bugs;
 pub(crate) mod build;
+#[cfg(target_os = "linux")]
+pub(crate) mod failures;
+pub(crate) mod growth;
 pub(crate) mod runs;
 
 use std::process::{Command, Stdio};
@@ -17,6 +20,11 @@ struct ResourceUsage {
     cpu: f64,
     /// The most memory that one process held, in MiB.
     memory: f64,
+}
+
+fn geometric_mean(figures: impl ExactSizeIterator<Item = f64>) -> f64 {
+    let count = figures.len() as f64;
+    libm::exp(figures.map(libm::log).sum::<f64>() / count)
 }
 
 /// Runs a command that must succeed, and discards its output.

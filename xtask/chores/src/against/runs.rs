@@ -8,7 +8,7 @@ use std::process::Command;
 use super::{ResourceUsage, measure_together, measure_with_orphans};
 use crate::bench;
 use crate::process::output;
-use crate::release::{BASELINE, build, checkout};
+use crate::release::{LATEST, build, checkout, program_of};
 
 /// One kind of work: its name and the arguments of `seedbed` for it.
 struct Workload {
@@ -34,7 +34,7 @@ impl Workload {
 }
 
 /// The workloads to compare. Both programs get the scenarios of `released`, which both can read.
-fn workloads(released: &Path, other: &Path, scratch: &Path) -> io::Result<Vec<Workload>> {
+fn workloads(root: &Path, released: &Path, scratch: &Path) -> io::Result<Vec<Workload>> {
     let idle = scratch.join("idle.toml");
     let busy = scratch.join("busy.toml");
     fs::write(&idle, bench::raft_scenario(0.0, 600))?;
@@ -61,33 +61,36 @@ fn workloads(released: &Path, other: &Path, scratch: &Path) -> io::Result<Vec<Wo
         sweep("50 seeds of ZAB's swarm", scenario("zab/swarm.toml"), "0..50"),
         sweep("5 seeds of the transactions' swarm", scenario("percolator/swarm.toml"), "0..5"),
     ];
-    // The baseline runs no commands, so this scenario comes from the other commit.
-    let etcd = other.join("scenarios/real/etcd.toml");
-    if etcd.exists() && Command::new("etcd").arg("--version").output().is_ok() {
-        let mut workload = Workload { has_guests: true, ..run("three etcd servers without faults", etcd) };
-        workload.arguments.extend(["--set", "swarm.on=0"].map(str::to_owned));
-        workloads.push(workload);
-    } else {
-        println!("etcd is left out: it is not installed, or the other commit has no scenario for it");
-    }
+    let mut etcd = run("three etcd servers without faults", scenario("real/etcd.toml"));
+    etcd.arguments.extend(["--set", "swarm.on=0"].map(str::to_owned));
+    let mariadb = sweep("20 seeds of MariaDB", root.join("xtask/cases/mariadb.toml"), "0..20");
+    workloads.extend([etcd, mariadb].map(|it| Workload { has_guests: true, ..it }));
     Ok(workloads)
 }
 
 /// Builds `revision` and this tree. Prints this tree's time and memory as ratios to those of `revision`.
-pub(crate) fn run(root: &Path, revision: &str, runs: usize) -> io::Result<()> {
-    let (other, scratch) = (checkout(root, revision)?, root.join("target/against"));
-    let short = other.file_name().unwrap_or_default().to_string_lossy();
-    let (old, new) = (build(&other)?, build(root)?);
-    // That is the baseline, unless the other commit is older.
-    let base = output(Command::new("git").current_dir(root).args(["merge-base", BASELINE, revision]))?;
-    let workloads = workloads(&checkout(root, &base)?, &other, &scratch)?;
+pub(crate) fn run(root: &Path, revision: &str, runs: usize, only: &[String]) -> io::Result<()> {
+    let scratch = root.join("target/against");
+    let (old, new) = (program_of(root, revision)?, build(root)?);
+    // That is the latest release, unless the other commit is older.
+    let commit = if Path::new(revision).is_file() { LATEST } else { revision };
+    let base = output(Command::new("git").current_dir(root).args(["merge-base", LATEST, commit]))?;
+    let mut workloads = workloads(root, &checkout(root, &base)?, &scratch)?;
+    workloads.retain(|it| only.is_empty() || only.iter().any(|part| it.name.contains(part)));
 
-    println!("this tree : {short}, median (least to most) of {runs} pairs; below 1 is better");
+    println!("this tree : {revision}, median (least to most) of {runs} pairs; below 1 is better");
     println!("{:<42} {:>8} {:>6} {:>22} {:>22}", "", "CPU ms", "MiB", "CPU time", "memory");
     for workload in workloads {
         let (name, pair) = (workload.name, || workload.measure([&old, &new], &scratch));
         // Warm the page cache with one unmeasured run of each binary.
-        pair()?;
+        match pair() {
+            // The program may be missing, or the other commit may be too old for it.
+            Err(error) if workload.has_guests => {
+                println!("{name:<42} is left out: {error}");
+                continue;
+            }
+            warmed => warmed?,
+        };
         let pairs = (0..runs).map(|_| pair()).collect::<io::Result<Vec<_>>>()?;
         let cpu = spread(pairs.iter().map(|[_, new]| new.cpu));
         let memory = spread(pairs.iter().map(|[_, new]| new.memory));

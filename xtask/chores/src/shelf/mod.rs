@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 
 use self::findings::Findings;
 pub(crate) use self::package::Package;
-pub(crate) use self::search::{Failure, search_path};
+pub(crate) use self::search::{Failure, Search, search_path};
 use self::system::System;
 
 const SOURCES: &str = "xtask/shelf";

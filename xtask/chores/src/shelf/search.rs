@@ -82,6 +82,20 @@ impl Search {
         }
     }
 
+    /// Sweeps until a failure is the wanted one, or the budget is spent.
+    pub(crate) fn first(
+        &mut self,
+        budget: Duration,
+        is_wanted: impl Fn(&Failure) -> bool,
+    ) -> io::Result<Option<Failure>> {
+        while self.cpu < budget {
+            if let Some(failure) = self.next(budget)?.into_iter().find(&is_wanted) {
+                return Ok(Some(failure));
+            }
+        }
+        Ok(None)
+    }
+
     /// Sweeps on one core until a run fails, or until all sweeps together have taken about `budget`.
     pub(crate) fn next(&mut self, budget: Duration) -> io::Result<Vec<Failure>> {
         let seeds = format!("{}..", self.next_seed);

@@ -33,7 +33,7 @@ pub(crate) struct TrophyArgs {
 
 /// The rules by which a power loss takes data.
 #[derive(Clone, Copy, PartialEq)]
-enum Rules {
+pub(crate) enum Rules {
     Ext4,
     Posix,
 }
@@ -56,6 +56,33 @@ struct Trial<'a> {
     fixed: Option<PathBuf>,
 }
 
+/// All that a sweep for one bug needs.
+pub(crate) struct Installed {
+    pub(crate) arguments: Vec<String>,
+    pub(crate) programs: PathBuf,
+    pub(crate) finding: KnownFinding,
+}
+
+/// Installs the version that has the bug with this name.
+pub(crate) fn install(root: &Path, name: &str, rules: Rules) -> io::Result<Installed> {
+    let shelf = Shelf::read(root)?;
+    let trophy = shelf.findings.trophy.iter().find(|it| it.name == name);
+    let trophy = trophy.ok_or_else(|| io::Error::other(format!("no bug is called {name}")))?;
+    Ok(Installed {
+        arguments: trophy.arguments(rules.overrides()),
+        programs: shelf.install(root, trophy, trophy.affected.as_ref())?,
+        finding: trophy.finding(root)?,
+    })
+}
+
+impl Shelf {
+    /// Installs a version of a bug's system, by default the shelf's.
+    fn install(&self, root: &Path, trophy: &Trophy, release: Option<&Release>) -> io::Result<PathBuf> {
+        let system = self.system(&trophy.system)?;
+        system.install(root, &release.map_or_else(|| system.package.clone(), |it| it.of(&system.package)))
+    }
+}
+
 /// Returns whether each bug was found, and none in its fixed version.
 pub(crate) fn run(root: &Path, options: &TrophyArgs) -> io::Result<bool> {
     let shelf = Shelf::read(root)?;
@@ -63,10 +90,7 @@ pub(crate) fn run(root: &Path, options: &TrophyArgs) -> io::Result<bool> {
         |it: &&Trophy| options.only.is_empty() || options.only.iter().any(|part| it.name.contains(part));
     let mut trials = Vec::new();
     for trophy in shelf.findings.trophy.iter().filter(is_chosen) {
-        let system = shelf.system(&trophy.system)?;
-        let install = |release: Option<&Release>| {
-            system.install(root, &release.map_or_else(|| system.package.clone(), |it| it.of(&system.package)))
-        };
+        let install = |release| shelf.install(root, trophy, release);
         let fixed = trophy.fixed.as_ref().map(|fixed| install(Some(fixed))).transpose()?;
         trials.push(Trial {
             trophy,
@@ -151,13 +175,6 @@ impl Trial<'_> {
     }
 
     fn first_match(&self, search: &mut Search, budget: Duration) -> io::Result<Option<Failure>> {
-        while search.cpu < budget {
-            if let Some(failure) =
-                search.next(budget)?.into_iter().find(|failure| failure.run.shows(&self.finding))
-            {
-                return Ok(Some(failure));
-            }
-        }
-        Ok(None)
+        search.first(budget, |failure| failure.run.shows(&self.finding))
     }
 }
