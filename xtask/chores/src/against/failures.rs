@@ -55,7 +55,7 @@ struct Size {
 
 impl fmt::Display for Size {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} faults, {} operations, {:.1} s", self.faults, self.operations, self.time as f64 / 1e9)
+        write!(f, "faults {}, operations {}, {:.1} s", self.faults, self.operations, self.time as f64 / 1e9)
     }
 }
 
