@@ -74,6 +74,6 @@ fn first_seed_runs_twice_to_check_determinism() {
         runs.set(runs.get() + 1);
         || None
     };
-    let record = RunRecord::run(&work, Task { seed_index: 0, scenario: 0 }, limits);
+    let record = RunRecord::run(&work, Task { seed_index: 0, scenario: 0 }, limits, |_, _| {});
     assert_eq!((record.map(|record| record.unstable), runs.get()), (Ok(false), 2));
 }
