@@ -54,6 +54,10 @@ impl ShrinkSearch<'_> {
 
     /// Gives each fault the time and the targets with which it struck.
     fn fix_faults(&mut self, concrete: RunSpec) {
+        // A fault that waits for a call hits it in any timing, and tells the reader more than its time.
+        if self.best.spec.schedule.iter().any(|entry| matches!(entry, ScheduleEntry::BeforeCall { .. })) {
+            return self.cut_aftermath();
+        }
         let short = self.best.without_aftermath(&concrete);
         if self.first(short.into_iter().chain([concrete])).is_none() {
             self.cut_aftermath();
