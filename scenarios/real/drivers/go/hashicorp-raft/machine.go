@@ -45,7 +45,11 @@ func (m *machine) report() {
 	const applied = `{"seedbed": "applied", "index": %d, "state": %d}`
 	const progress = `{"seedbed": "publish", "state": %d}`
 	// Seedbed's indices start at 1. That entry names the first members, and leaves the state empty.
-	log.Printf(applied+"\n"+progress, max(m.Index, 1), m.Checksum, m.Index-m.Index%progressStep)
+	index := m.Index
+	if index == 0 {
+		index = 1
+	}
+	log.Printf(applied+"\n"+progress, index, m.Checksum, m.Index-m.Index%progressStep)
 }
 
 // Apply takes a client's line.

@@ -6,9 +6,8 @@ import (
 	"bufio"
 	"errors"
 	"log"
-	"math/rand/v2"
+	"math/rand"
 	"os"
-	"slices"
 	"syscall"
 	"time"
 
@@ -24,20 +23,31 @@ const (
 func members(node *raft.Raft) []raft.Server {
 	future := node.GetConfiguration()
 	check(future.Error())
-	return slices.Clone(future.Configuration().Servers)
+	return append([]raft.Server(nil), future.Configuration().Servers...)
 }
 
 func voters(node *raft.Raft) []raft.Server {
-	return slices.DeleteFunc(members(node), func(it raft.Server) bool { return it.Suffrage != raft.Voter })
+	var found []raft.Server
+	for _, server := range members(node) {
+		if server.Suffrage == raft.Voter {
+			found = append(found, server)
+		}
+	}
+	return found
 }
 
 func contains(servers []raft.Server, server raft.Server) bool {
-	return slices.ContainsFunc(servers, func(it raft.Server) bool { return it.ID == server.ID })
+	for _, other := range servers {
+		if other.ID == server.ID {
+			return true
+		}
+	}
+	return false
 }
 
 // burst appends many entries without waiting, as a bulk load does. A deposed leader then has a long uncommitted tail.
 func burst(node *raft.Raft) {
-	for left := rand.IntN(burstMax); left > 0; left-- {
+	for left := rand.Intn(burstMax); left > 0; left-- {
 		node.Apply([]byte("{}"), answerTimeout)
 	}
 }
@@ -72,7 +82,7 @@ func serveOperator(node *raft.Raft) {
 	for lines := bufio.NewScanner(pipe); lines.Scan(); {
 		command := lines.Text()
 		servers := members(node)
-		member := servers[rand.IntN(len(servers))]
+		member := servers[rand.Intn(len(servers))]
 		for attempt := 0; attempt < attempts; attempt++ {
 			err := operate(node, command, member)
 			if err == nil {
