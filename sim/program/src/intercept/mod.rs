@@ -92,7 +92,7 @@ pub fn on_new_thread_while<T: Send>(
     meanwhile: impl FnOnce(),
 ) -> T {
     let simulated = move || {
-        let _guard = is_linked().then(|| thread::simulate_new_thread(random_key(seed)));
+        let _guard = is_linked().then(|| thread::simulate_keeping_requests(random_key(seed)));
         run()
     };
     std::thread::scope(|scope| {

@@ -72,7 +72,7 @@ impl Drop for ModeGuard {
 
 /// Answers this thread's calls, until the guard is dropped. Its earlier requests for random bytes have no effect.
 pub(crate) fn simulate(key: u64) -> ModeGuard {
-    let guard = simulate_new_thread(key);
+    let guard = simulate_keeping_requests(key);
     STATE.with(|state| state.requests.iter().for_each(|count| count.set(0)));
     guard
 }
@@ -81,7 +81,7 @@ pub(crate) fn simulate(key: u64) -> ModeGuard {
 ///
 /// mimalloc draws as many bytes as `rand` at a thread's first allocation (`_mi_heap_init` in its `heap.c`). Whether a
 /// thread's start allocates depends on the number of other threads. Saved replays rely on that draw being counted.
-pub(super) fn simulate_new_thread(key: u64) -> ModeGuard {
+pub(super) fn simulate_keeping_requests(key: u64) -> ModeGuard {
     // The allocator's draw must come before any other.
     drop(std::hint::black_box(Box::new(0_u8)));
     // The first use of the current machine allocates. That must not happen within the allocator's call for the time.
