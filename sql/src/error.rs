@@ -112,10 +112,20 @@ states! {
     StatementTooComplex "54001",
     QueryCanceled "57014",
     DataCorrupted "XX001",
+    // Later states follow here, so that the earlier ones keep their discriminants.
+    DatetimeFieldOverflow "22008",
+    InvalidTimeZoneDisplacementValue "22009",
+    InvalidArgumentForPowerFunction "2201F",
+    ForeignKeyViolation "23503",
+    CheckViolation "23514",
+    DuplicateObject "42710",
+    InvalidForeignKey "42830",
+    GeneratedAlways "428C9",
 }
 
 impl SqlState {
-    pub(crate) fn error(self, message: impl Display) -> Error {
+    /// An error of this kind, for a statement as a whole.
+    pub fn error(self, message: impl Display) -> Error {
         Error { state: self, message: message.to_string(), offset: 0 }
     }
 }

@@ -6,8 +6,9 @@
 //!         tree                plan                  values
 //! ```
 //!
-//! Each stage is a folder. `session.rs` takes a statement through them, so read it first. `value/` has the types and
-//! functions, and `wire/` PostgreSQL's protocol. The crate has no thread, clock or file of its own, so it runs simulated and real.
+//! Each stage is a folder. Read `session.rs` first, and then `executor/`, which takes a statement through the stages.
+//! `value/` has the types and functions, and `wire/` PostgreSQL's protocol.
+//! The crate has no thread, clock or file of its own, so it runs simulated and real.
 //!
 //! ```
 //! use seedbed_sql::{Error, Session, Settings, Value};
@@ -24,12 +25,14 @@
 
 mod binder;
 mod error;
+mod executor;
 mod limits;
 mod machine;
 mod outcome;
 mod parser;
 mod planner;
 mod session;
+mod settings;
 mod store;
 mod text;
 mod value;
@@ -39,7 +42,8 @@ pub use error::{Error, SqlState};
 pub use limits::STATEMENT_BYTES_MAX;
 pub use outcome::{Command, Outcome, ResultColumn};
 pub use parser::Script;
-pub use session::{Session, Settings, Status};
+pub use session::{Session, Status};
+pub use settings::Settings;
 pub use store::{audit_tables, is_key_of_number};
-pub use value::{Type, Value};
+pub use value::{Numeric, Type, Value};
 pub use wire::{Client, Connection, Next};

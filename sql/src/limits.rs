@@ -20,3 +20,5 @@ pub(crate) const MESSAGE_BYTES_MAX: usize = 2 * STATEMENT_BYTES_MAX;
 pub(crate) const PREPARED_BYTES_MAX: usize = 16 << 20;
 /// The most portals of a transaction. Each may hold a result.
 pub(crate) const PORTALS_MAX: usize = 16;
+/// The most digits of a numeric on each side of its point. PostgreSQL allows a column that precision.
+pub(crate) const DIGITS_MAX: i64 = 1000;

@@ -70,6 +70,7 @@ commands! {
     Set "SET",
     Deallocate "DEALLOCATE",
     Vacuum "VACUUM",
+    Show "SHOW",
 }
 
 impl Command {
@@ -78,7 +79,7 @@ impl Command {
             Statement::Empty => Self::Empty,
             Statement::Data(DataStatement::Query(_)) => Self::Select,
             Statement::Data(DataStatement::Write(write)) => match write.kind {
-                WriteKind::Insert { .. } => Self::Insert,
+                WriteKind::Insert(_) => Self::Insert,
                 WriteKind::Update(_) => Self::Update,
                 WriteKind::Delete { .. } => Self::Delete,
             },
@@ -88,15 +89,16 @@ impl Command {
             Statement::Schema(SchemaChange::CreateTable { .. }) => Self::CreateTable,
             Statement::Schema(SchemaChange::CreateIndex(_)) => Self::CreateIndex,
             Statement::Schema(SchemaChange::CreateView { .. }) => Self::CreateView,
-            Statement::Schema(SchemaChange::AddKey { .. }) => Self::AlterTable,
+            Statement::Schema(SchemaChange::AlterTable { .. }) => Self::AlterTable,
             Statement::Schema(SchemaChange::Drop { kind: RelationKind::Table, .. }) => Self::DropTable,
             Statement::Schema(SchemaChange::Drop { kind: RelationKind::Index, .. }) => Self::DropIndex,
             Statement::Schema(SchemaChange::Drop { kind: RelationKind::View, .. }) => Self::DropView,
-            Statement::Schema(SchemaChange::Truncate(_)) => Self::Truncate,
+            Statement::Schema(SchemaChange::Truncate { .. }) => Self::Truncate,
             Statement::Begin(_) => Self::Begin,
             Statement::Commit => Self::Commit,
             Statement::Rollback => Self::Rollback,
             Statement::SetTransaction(_) | Statement::SetIsolation(_) | Statement::Set { .. } => Self::Set,
+            Statement::Show(_) => Self::Show,
             Statement::Vacuum => Self::Vacuum,
         }
     }
@@ -120,7 +122,7 @@ impl Outcome {
     /// The inverse of [`Outcome::tag`].
     pub(crate) fn set_tag(&mut self, tag: &str) -> Option<()> {
         let counted = tag.rsplit_once(' ').and_then(|(words, count)| Some((words, count.parse().ok()?)));
-        let (words, count) = counted.unwrap_or((tag, 0));
+        let (words, count) = counted.unwrap_or((tag, self.rows.len() as u64));
         (self.command, self.count) = (*Command::ALL.iter().find(|it| it.tag() == words)?, count);
         Some(())
     }

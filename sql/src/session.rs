@@ -1,50 +1,17 @@
-//! A connection: its transaction, its settings, and the path of a statement through the stages.
-
-use std::time::Duration;
+//! A connection: its transaction, and the dispatch of its statements.
 
 use contract::{BoxedFuture, boxed};
 use transaction::{Database, Isolation};
 
-use crate::binder::{Binder, Bound, Parameters};
+use crate::binder::Parameters;
 use crate::error::{Result, SqlState, unsupported};
-use crate::machine;
+use crate::executor::Executor;
 use crate::outcome::{Command, Outcome, ResultColumn};
 use crate::parser::ast::{CopyTarget, DataStatement, Name, SchemaChange, Statement, TransactionMode};
-use crate::parser::{self, Parsed};
-use crate::planner::{self, Planner};
+use crate::parser::{self, Parsed, Relations};
+use crate::settings::{SessionSettings, Settings, level_name, on_or_off};
 use crate::store::{self, Store};
 use crate::value::{Type, Value};
-
-/// The settings of a [`Session`].
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct Settings {
-    /// The level of a transaction that names none.
-    pub isolation: Isolation,
-    /// How long a transaction may use the store. Garbage collection must keep old versions that long.
-    pub timeout: Duration,
-    /// The time from 1970 to the zero of the store's clock, for `now()`.
-    pub clock_start: Duration,
-    /// The memory for the sorted, grouped, written and returned rows of one statement.
-    pub memory_bytes_max: usize,
-    /// `SET enable_planner`. Without the planner, a query runs as it is written.
-    pub has_planner: bool,
-    /// `SET enable_indexscan`. Without it, each scan reads its whole table.
-    pub uses_indexes: bool,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            isolation: Isolation::Serializable,
-            timeout: Duration::from_secs(3600),
-            clock_start: Duration::ZERO,
-            memory_bytes_max: 512 << 20,
-            has_planner: true,
-            uses_indexes: true,
-        }
-    }
-}
 
 /// Where a [`Session`] stands between statements.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,14 +37,14 @@ struct OpenTransaction {
 /// Runs the statements of one client, in turn. Dropping it discards an open transaction.
 pub struct Session {
     database: Database,
-    settings: Settings,
+    settings: SessionSettings,
     open: OpenTransaction,
 }
 
 impl Session {
     /// Connects to a store that is empty or holds tables.
     pub fn new(database: Database, settings: Settings) -> Self {
-        Self { database, settings, open: OpenTransaction::default() }
+        Self { database, settings: SessionSettings::new(settings), open: OpenTransaction::default() }
     }
 
     /// Whether a transaction is open.
@@ -98,13 +65,17 @@ impl Session {
     ) -> BoxedFuture<'a, Result<Outcome>> {
         boxed(|| async move {
             let parsed = parser::statement(text).inspect_err(|_| self.fail())?;
-            let outcome = self.step(parsed, parameters).await?;
+            let outcome = self.step(parsed, Parameters::untyped(parameters)).await?;
             self.sync().await.map(|()| outcome)
         })
     }
 
     /// Runs a statement. Outside `BEGIN`, it joins an *implicit* transaction, which [`Session::sync`] commits.
-    pub(crate) async fn step(&mut self, parsed: Parsed<Statement>, parameters: &[Value]) -> Result<Outcome> {
+    pub(crate) async fn step(
+        &mut self,
+        parsed: Parsed<Statement>,
+        parameters: Parameters<'_>,
+    ) -> Result<Outcome> {
         let mut open = self.take_open();
         let outcome = self.dispatch(parsed, parameters, &mut open).await?;
         self.open = open;
@@ -137,30 +108,48 @@ impl Session {
         Parsed { tree, relations }: Parsed<Statement>,
         declared: Vec<Option<Type>>,
     ) -> Result<(Vec<Option<Type>>, Vec<ResultColumn>)> {
-        let (Statement::Data(statement) | Statement::Explain(statement)) = &tree else {
-            return Ok((declared, Vec::new()));
+        let statement = match &tree {
+            Statement::Data(statement) | Statement::Explain(statement) => statement,
+            Statement::Show(name) => return Ok((declared, self.show(name, &self.open)?.columns)),
+            _ => return Ok((declared, Vec::new())),
         };
         let mut open = self.take_open();
         open.check(false)?;
         // A description begins no implicit transaction: the next statement may be a `BEGIN` that names its level.
         let is_borrowed = open.status == Status::Idle && open.store.is_none();
-        let mut binder = self.binder(self.store(&mut open, relations).await?, Parameters::Types(declared));
-        let mut bound = binder.statement(statement)?;
-        let types = binder.parameter_types(&mut bound.node);
+        let described =
+            self.executor(&mut open, relations).await?.describe(Command::of(&tree), statement, declared)?;
         open.store.take_if(|_| is_borrowed);
         self.open = open;
-        Ok((types, result_columns(Command::of(&tree), &bound)))
+        Ok(described)
     }
 
     /// Checks the target of a copy, and returns the number of its columns.
     pub(crate) async fn begin_copy(&mut self, CopyTarget { table, columns }: &CopyTarget) -> Result<usize> {
         let mut open = self.take_open();
         open.check(true)?;
-        let table = self.store(&mut open, vec![table.text.clone()]).await?.catalog.table(table)?;
+        let table =
+            self.executor(&mut open, Relations::named(&table.text)).await?.store.catalog.table(table)?;
         let count =
             if columns.is_empty() { table.visible_columns().len() } else { table.positions(columns)?.len() };
         self.open = open;
         Ok(count)
+    }
+
+    /// Inserts some rows of a copy. Their parents may be among the later ones.
+    pub(crate) async fn copy_rows(&mut self, target: &CopyTarget, rows: Vec<Vec<Value>>) -> Result<()> {
+        let mut open = self.take_open();
+        let mut executor = self.executor(&mut open, Relations::default()).await?;
+        executor.run(Command::Copy, &target.insert(rows), Parameters::untyped(&[])).await?;
+        self.open = open;
+        Ok(())
+    }
+
+    pub(crate) async fn end_copy(&mut self) -> Result<()> {
+        let mut open = self.take_open();
+        self.executor(&mut open, Relations::default()).await?.store.check_references().await?;
+        self.open = open;
+        Ok(())
     }
 
     async fn commit(&self, store: Option<Store>) -> Result<()> {
@@ -168,7 +157,7 @@ impl Session {
             && store.commit().await?
         {
             // The transaction has committed, so a failure is not its own. `VACUUM` or the next drop finishes the purge.
-            let _ = store::purge_dropped(&self.database, self.settings.timeout).await;
+            let _ = store::purge_dropped(&self.database, self.settings.current.timeout).await;
         }
         Ok(())
     }
@@ -176,7 +165,7 @@ impl Session {
     async fn dispatch(
         &mut self,
         Parsed { tree, relations }: Parsed<Statement>,
-        parameters: &[Value],
+        parameters: Parameters<'_>,
         open: &mut OpenTransaction,
     ) -> Result<Outcome> {
         let command = Command::of(&tree);
@@ -202,104 +191,68 @@ impl Session {
                     command.tag()
                 )));
             }
-            Statement::SetIsolation(isolation) => self.settings.isolation = isolation,
+            Statement::SetIsolation(isolation) => self.settings.current.isolation = isolation,
             Statement::Begin(mode) => {
                 open.status = Status::InTransaction;
                 open.set_mode(mode)?;
             }
             Statement::SetTransaction(mode) => open.set_mode(mode)?,
-            Statement::Set { setting, value } => self.set(&setting, &value)?,
+            Statement::Set { setting, value } => self.settings.set(&setting, value.as_ref())?,
+            Statement::Show(name) => return self.show(&name, open),
             Statement::Vacuum if is_alone => {
-                store::purge_dropped(&self.database, self.settings.timeout).await?
+                store::purge_dropped(&self.database, self.settings.current.timeout).await?
             }
             Statement::Vacuum => {
                 return Err(SqlState::ActiveSqlTransaction.error("VACUUM cannot run in a transaction"));
             }
             // Within a transaction, an index is built at once, like any other change.
             Statement::Schema(SchemaChange::CreateIndex(definition)) if is_alone => {
-                store::build_index(&self.database, self.settings.timeout, &definition).await?;
+                store::build_index(&self.database, self.settings.current.timeout, &definition).await?;
             }
-            Statement::Schema(change) => {
-                let store = self.store(open, relations).await?;
-                self.binder(store, Parameters::Values(parameters)).check(&change)?;
-                store.change(&change).await?;
+            Statement::Schema(change) => self.executor(open, relations).await?.change(&change).await?,
+            Statement::Explain(statement) => {
+                return self.executor(open, relations).await?.explain(&statement, parameters);
             }
-            Statement::Data(statement) | Statement::Explain(statement) => {
-                return self.run(command, &statement, parameters, self.store(open, relations).await?).await;
+            Statement::Data(statement) => {
+                let mut executor = self.executor(open, relations).await?;
+                let outcome = executor.run(command, &statement, parameters).await?;
+                executor.store.check_references().await?;
+                return Ok(outcome);
             }
         }
         Ok(Outcome::of(command))
     }
 
-    async fn store<'a>(
-        &self,
+    /// Begins the transaction if it has not begun, and loads some descriptors.
+    async fn executor<'a>(
+        &'a self,
         open: &'a mut OpenTransaction,
-        relations: Vec<String>,
-    ) -> Result<&'a mut Store> {
+        relations: Relations,
+    ) -> Result<Executor<'a>> {
+        let settings = &self.settings.current;
         let store = match open.store.take() {
             Some(store) => store,
             None => {
-                Store::begin(
-                    self.database.with_isolation(open.mode.isolation.unwrap_or(self.settings.isolation)),
-                    self.settings.timeout,
-                )
-                .await?
+                Store::begin(self.database.with_isolation(self.isolation(open)), settings.timeout).await?
             }
         };
         let store = open.store.insert(store);
-        store.load(relations).await.map(|()| store)
+        store.load(relations).await?;
+        Ok(Executor { store, settings })
     }
 
-    async fn run(
-        &self,
-        command: Command,
-        statement: &DataStatement,
-        parameters: &[Value],
-        store: &mut Store,
-    ) -> Result<Outcome> {
-        let mut binder = self.binder(store, Parameters::Values(parameters));
-        let bound = binder.statement(statement)?;
-        let (columns, mut node) = (result_columns(command, &bound), bound.node);
-        if self.settings.has_planner {
-            node = Planner { uses_indexes: self.settings.uses_indexes }.plan(node);
-        }
-        let program = machine::compile(
-            &node,
-            bound.columns.iter().map(|column| column.register).collect(),
-            binder.registers,
-        );
-        if command == Command::Explain {
-            let mut lines = Vec::new();
-            planner::explain(&node, 0, &mut lines);
-            lines.push(String::new());
-            program.explain(&mut lines);
-            let rows = lines.iter().map(|line| vec![line.as_str().into()]).collect();
-            return Ok(Outcome { command, columns, rows, count: lines.len() as u64 });
-        }
-        let machine::Output { rows, count } =
-            machine::run(program, store, self.settings.memory_bytes_max).await?;
-        Ok(Outcome { command, columns, rows, count })
+    fn isolation(&self, open: &OpenTransaction) -> Isolation {
+        open.mode.isolation.unwrap_or(self.settings.current.isolation)
     }
 
-    fn binder<'a>(&self, store: &'a Store, parameters: Parameters<'a>) -> Binder<'a> {
-        let now = (store.began + self.settings.clock_start).0 / 1000;
-        Binder::new(&store.catalog, parameters, Value::Timestamp(now.cast_signed()))
-    }
-
-    fn set(&mut self, setting: &Name, value: &Name) -> Result<()> {
-        let switch = match setting.text.as_str() {
-            "enable_planner" => &mut self.settings.has_planner,
-            "enable_indexscan" => &mut self.settings.uses_indexes,
-            _ => {
-                return Err(SqlState::UndefinedObject
-                    .error("the settings are enable_planner and enable_indexscan")
-                    .at(setting.place));
-            }
+    fn show(&self, name: &Name, open: &OpenTransaction) -> Result<Outcome> {
+        let text = match name.text.as_str() {
+            "transaction_isolation" => level_name(self.isolation(open)),
+            "transaction_read_only" => on_or_off(open.mode.is_read_only == Some(true)),
+            _ => self.settings.show(name)?,
         };
-        let truth =
-            Value::from(value.text.as_str()).cast(Type::Boolean).map_err(|error| error.at(value.place))?;
-        *switch = truth == Value::Boolean(true);
-        Ok(())
+        let columns = vec![ResultColumn { name: name.text.clone(), of: Type::Text }];
+        Ok(Outcome { command: Command::Show, columns, rows: vec![vec![text.into()]], count: 1 })
     }
 }
 
@@ -326,14 +279,5 @@ impl OpenTransaction {
             is_read_only: mode.is_read_only.or(self.mode.is_read_only),
         };
         Ok(())
-    }
-}
-
-fn result_columns(command: Command, bound: &Bound) -> Vec<ResultColumn> {
-    let column =
-        |name: &str, of: Option<Type>| ResultColumn { name: name.to_owned(), of: of.unwrap_or(Type::Text) };
-    match command {
-        Command::Explain => vec![column("QUERY PLAN", None)],
-        _ => bound.columns.iter().map(|it| column(&it.name, it.of)).collect(),
     }
 }

@@ -5,7 +5,7 @@ use seedbed_sql::{STATEMENT_BYTES_MAX, Session, Settings, SqlState};
 use crate::node::{Node, execute, lines};
 
 /// Each has a start, a part to repeat, a middle, and a part to repeat as often.
-const NESTINGS: [[&str; 4]; 12] = [
+const NESTINGS: [[&str; 4]; 13] = [
     ["SELECT ", "(", "1", ")"],
     ["SELECT ", "- ", "1", ""],
     ["SELECT ", "NOT ", "true", ""],
@@ -16,6 +16,7 @@ const NESTINGS: [[&str; 4]; 12] = [
     ["SELECT ", "(SELECT ", "1", ")"],
     ["SELECT 1 WHERE ", "EXISTS (SELECT 1 FROM t WHERE ", "true", ")"],
     ["", "SELECT * FROM (", "SELECT 1", ") x"],
+    ["", "WITH w AS (", "SELECT 1", ") SELECT * FROM w"],
     ["", "", "SELECT 1", " UNION SELECT 1"],
     ["SELECT 1 FROM ", "(SELECT 1) AS x, ", "t", ""],
 ];

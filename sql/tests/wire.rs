@@ -157,6 +157,18 @@ fn copy_reads_escapes_and_is_atomic() {
 }
 
 #[test]
+fn copy_checks_foreign_keys_at_its_end() {
+    let (copy, done) = (|| query("COPY tree FROM STDIN"), || bytes(CopyDone::new()));
+    let create =
+        "CREATE TABLE tree (id integer GENERATED ALWAYS AS IDENTITY PRIMARY KEY, up integer REFERENCES tree)";
+    assert_replies(vec![
+        (vec![query(create)], "CREATE TABLE, Idle"),
+        (vec![copy(), data(b"1\t2\n"), done()], "23503, Idle"),
+        (vec![copy(), data(b"1\t2\n"), data(b"2\t1\n"), done()], "COPY 2, Idle"),
+    ]);
+}
+
+#[test]
 fn connections_survive_damaged_messages() {
     let (sync, describe) = (|| bytes(Sync::new()), bytes(Describe::new(b'P', None)));
     let valid = [

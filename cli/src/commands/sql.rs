@@ -1,6 +1,7 @@
 //! `seedbed sql`: a shell for a database in a folder or on a cluster.
 
 mod backend;
+mod backslash;
 mod input;
 mod output;
 
@@ -9,9 +10,10 @@ use std::path::PathBuf;
 
 use clap::ValueHint;
 use server::LocalDatabase;
-use sql::{Command, STATEMENT_BYTES_MAX, Script, Status};
+use sql::{Command, Error, STATEMENT_BYTES_MAX, Script, SqlState, Status};
 
 use self::backend::Backend;
+use self::backslash::Backslash;
 use self::input::{Input, Line};
 use super::real::{ADDRESS, address, engine_parser};
 use crate::exit::Exit;
@@ -82,7 +84,18 @@ impl Shell<'_> {
                 return Ok(Exit::BadInput);
             }
             match self.input.read(self.prompt(&script))? {
-                Line::Text(line) => script.push_line(&line),
+                Line::Text(line) => {
+                    match Backslash::parse(&line).filter(|_| script.is_between_statements()) {
+                        None => script.push_line(&line),
+                        Some(Backslash::Quit) => break,
+                        Some(command) => {
+                            // Only blanks and comments are left.
+                            self.line += std::mem::take(&mut script).rest().matches('\n').count();
+                            self.backslash(command, &line).await?;
+                            self.line += 1;
+                        }
+                    }
+                }
                 Line::Cancelled => script = Script::default(),
                 Line::End => {
                     // The last statement needs no semicolon.
@@ -111,14 +124,36 @@ impl Shell<'_> {
         }
     }
 
+    async fn backslash(&mut self, command: Backslash, line: &str) -> Result<(), Problem> {
+        let query = match &command {
+            Backslash::Relations(query) | Backslash::Columns(query) => query,
+            Backslash::Quit | Backslash::Restriction => return Ok(()),
+            Backslash::Unknown => {
+                let message = r"this shell supports only \d, \d NAME, \dt, \dv and \q";
+                self.report(&SqlState::FeatureNotSupported.error(message), line);
+                return Ok(());
+            }
+        };
+        match self.backend.execute(query).await? {
+            Ok(outcome) if matches!(command, Backslash::Columns(_)) && outcome.rows.is_empty() => {
+                self.report(&SqlState::UndefinedTable.error("there is no such table; \\d lists them"), line)
+            }
+            Ok(outcome) => output::outcome(&outcome, self.args.json, self.term),
+            Err(error) => self.report(&error.state.error(&error), line),
+        }
+        Ok(())
+    }
+
+    fn report(&mut self, error: &Error, statement: &str) {
+        self.has_failed = true;
+        output::error(error, statement, (self.input.name(), self.line), self.args.json, self.term);
+    }
+
     async fn execute(&mut self, statement: &str) -> Result<(), Problem> {
         match self.backend.execute(statement).await? {
             Ok(outcome) if outcome.command == Command::Empty => {}
             Ok(outcome) => output::outcome(&outcome, self.args.json, self.term),
-            Err(error) => {
-                self.has_failed = true;
-                output::error(&error, statement, (self.input.name(), self.line), self.args.json, self.term);
-            }
+            Err(error) => self.report(&error, statement),
         }
         self.line += statement.matches('\n').count();
         Ok(())

@@ -1,10 +1,13 @@
 """A session of psycopg 3 on the server that PGHOST and PGPORT name."""
 
-from datetime import datetime
+from datetime import date, datetime, timedelta, timezone
+from decimal import Decimal
 
 import psycopg
 
 ROW = (1, 2.5, "it's \t é", True, datetime(1999, 12, 31, 23, 59, 59, 250000))
+ZONED = datetime(2024, 5, 6, 7, 8, tzinfo=timezone(timedelta(hours=2)))
+OTHERS = (Decimal("-12345678901234567890.0050"), Decimal("0.00"), Decimal("1e-9"), date(1969, 7, 20), ZONED)
 
 
 def main() -> None:
@@ -18,6 +21,8 @@ def main() -> None:
         for binary in (False, True):
             rows = first.execute("SELECT * FROM t WHERE id IN (%s, 10) AND w = %s", (1, ROW[4]), binary=binary)
             assert rows.fetchall() == [ROW, (10, *ROW[1:])]
+            for value in OTHERS:
+                assert first.execute("SELECT %t, %b", (value, value), binary=binary).fetchone() == (value, value)
         for connection in (first, second):
             connection.execute("UPDATE t SET s = %s WHERE id = 1", (None,))
         second.commit()

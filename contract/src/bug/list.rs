@@ -564,6 +564,9 @@ bugs! {
     /// A MapReduce coordinator keeps the output of every attempt at a map task (Dean and Ghemawat, OSDI 2004, §3.3).
     MapOutputCountedTwice "map-output-counted-twice"
         "mapreduce: both attempts at a repeated map task count; breaks the job's output when a worker is slow";
+    /// A foreign key is checked only against the snapshot (Bailis and others, "Feral Concurrency Control", SIGMOD 2015).
+    ParentNotWatched "parent-not-watched"
+        "sql: a new child does not notice the deletion of its parent; breaks the foreign key by an orphan";
 }
 
 impl Bug {

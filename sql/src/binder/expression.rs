@@ -4,8 +4,9 @@ use super::tree::{Aggregate, Expr, Operator, Subquery, SubqueryKind};
 use super::typing::{self, Typed};
 use super::{Binder, Bound};
 use crate::error::{Place, Result, SqlState, unsupported};
-use crate::parser::ast::{self, ExprKind};
-use crate::value::{AggregateFunction, Type};
+use crate::parser::ast::{self, ExprKind, Name};
+use crate::parser::missing;
+use crate::value::{AggregateFunction, Type, Value};
 
 impl Binder<'_> {
     pub(super) fn expression(&mut self, expr: &ast::Expr) -> Result<Typed> {
@@ -49,21 +50,27 @@ impl Binder<'_> {
         if let (Some(function), [argument]) = (typing::aggregate_function(name), arguments) {
             return self.aggregate(function, is_distinct, argument, place);
         }
-        if is_distinct {
+        if is_distinct && !missing::FUNCTIONS.has(name) {
             return Err(SqlState::WrongObjectType
                 .error("only an aggregate of one argument takes DISTINCT")
                 .at(place));
         }
+        let is_string = |expr: &ast::Expr| matches!(expr.kind, ExprKind::Literal(Value::Text(_)));
+        let has_only_strings = arguments.len() > 1 && arguments[1..].iter().all(is_string);
         let arguments = self.expressions(arguments)?;
+        // PostgreSQL takes a string there for a regular expression, even if it holds a number.
+        if name == "substring"
+            && (has_only_strings || arguments.get(1).is_some_and(|it| it.of == Some(Type::Text)))
+        {
+            return Err(unsupported("substring with a pattern").at(place));
+        }
         match typing::scalar_function(name) {
             Some(function) => typing::call(function, arguments, place),
             None if name == "now" && arguments.is_empty() => Ok(Typed::constant(self.now.clone())),
             None if name == "now" || typing::aggregate_function(name).is_some() => {
                 Err(typing::no_such_call(name, &arguments, place))
             }
-            None => Err(SqlState::UndefinedFunction
-                .error(format_args!("the function \"{name}\" does not exist"))
-                .at(place)),
+            None => Err(missing::FUNCTIONS.error(&Name { text: name.to_owned(), place })),
         }
     }
 

@@ -7,11 +7,11 @@ use transaction::Order;
 use super::scope::{self, ScopeColumn};
 use super::tree::{Expr, Join, Operator, Register, Scan};
 use super::{Binder, Bound, typing};
-use crate::error::{Place, Result, SqlState};
+use crate::error::{Place, Result, SqlState, unsupported};
 use crate::limits::RELATIONS_MAX;
 use crate::parser;
-use crate::parser::ast::{Alias, JoinKind, Name, Source};
-use crate::store::{KeyRange, Relation, Table};
+use crate::parser::ast::{Alias, JoinKind, Name, Schema, Source};
+use crate::store::{KeyRange, Relation, Table, View};
 use crate::value::{Comparison, Function};
 
 /// Gives the first columns other names.
@@ -27,10 +27,13 @@ pub(super) fn rename(columns: &mut [ScopeColumn], names: &[Name]) -> Result<()> 
 
 /// The visible columns of a table, in these registers.
 pub(super) fn columns_of(table: &Table, alias: &str, registers: &[Register]) -> Vec<ScopeColumn> {
+    let primary_key =
+        table.primary_key().map(|index| Rc::from_iter(index.columns.iter().map(|at| registers[*at])));
     let columns = table.visible_columns().iter().zip(registers);
     columns
         .map(|(column, register)| ScopeColumn {
             table: Some(alias.to_owned()),
+            primary_key: primary_key.clone(),
             ..ScopeColumn::new(column.name.clone(), Some(column.declared.base), *register)
         })
         .collect()
@@ -49,7 +52,9 @@ impl Source {
 impl Binder<'_> {
     pub(super) fn source(&mut self, source: &Source) -> Result<Bound> {
         self.deeper(source.place(), |binder| match source {
-            Source::Relation { name, alias } => aliased(binder.relation(name)?, Some(name), alias.as_ref()),
+            Source::Relation { schema, name, alias } => {
+                aliased(binder.relation(*schema, name)?, Some(name), alias.as_ref())
+            }
             Source::Subquery { query, alias } => aliased(binder.query(query)?, None, alias.as_ref()),
             Source::Join { kind, left, right, on, using } => {
                 let sides = [binder.source(left)?, binder.source(right)?];
@@ -65,7 +70,11 @@ impl Binder<'_> {
 
     pub(super) fn scan(&mut self, table: Rc<Table>, alias: &str) -> Bound {
         let registers = self.row_registers(&table);
-        let columns = columns_of(&table, alias, &registers);
+        let mut columns = columns_of(&table, alias, &registers);
+        // A column that is younger than a view must change neither its `*` nor the meaning of its names.
+        if let Some(view) = self.view {
+            columns.truncate(table.columns.iter().take_while(|column| column.added < Some(view)).count());
+        }
         let scan = Scan {
             table,
             columns: registers,
@@ -77,23 +86,38 @@ impl Binder<'_> {
         Bound { node: Operator::Scan(Box::new(scan)).over([]), columns }
     }
 
-    fn relation(&mut self, name: &Name) -> Result<Bound> {
-        // Views that each use another twice would otherwise double the plan at each level.
+    /// Views that each use another twice would double the plan at each level, but for this limit.
+    pub(super) fn count_relation(&mut self, name: &Name) -> Result<()> {
         self.relations += 1;
         if self.relations > RELATIONS_MAX {
             return Err(SqlState::StatementTooComplex
                 .error(format_args!("the statement reads more than {RELATIONS_MAX} tables and views"))
                 .at(name.place));
         }
-        let Some(Relation::View { columns, text }) = self.catalog.get(&name.text) else {
-            return Ok(self.scan(self.catalog.table(name)?, &name.text));
-        };
+        Ok(())
+    }
+
+    fn relation(&mut self, schema: Option<Schema>, name: &Name) -> Result<Bound> {
+        self.count_relation(name)?;
+        match (schema, self.find_item(name), self.catalog.get(&name.text)) {
+            (Some(Schema::Information), ..) => self.information(name),
+            (None, Some(position), _) => self.item(position),
+            (.., Some(Relation::View(view))) => self.view(view, name.place),
+            (None, _, None) if name.text.starts_with("pg_") => Err(unsupported("pg_catalog").at(name.place)),
+            _ => Ok(self.scan(self.catalog.table(name)?, &name.text)),
+        }
+    }
+
+    pub(super) fn view(&mut self, view: &View, place: Place) -> Result<Bound> {
         // A view sees no outer query.
-        let outer = std::mem::take(&mut self.levels);
-        let bound = parser::stored_query(text, name.place).and_then(|parsed| self.query(&parsed.tree));
-        self.levels = outer;
-        let mut bound = bound?;
-        bound.columns.iter_mut().zip(columns).for_each(|(column, name)| column.name.clone_from(name));
+        let outer_levels = std::mem::take(&mut self.levels);
+        let outer_items = std::mem::take(&mut self.with);
+        let outer_view = self.view.replace(view.id);
+        let mut bound = self.query(&parser::stored_query(&view.text, place)?.tree)?;
+        self.levels = outer_levels;
+        self.with = outer_items;
+        self.view = outer_view;
+        bound.columns.iter_mut().zip(&view.columns).for_each(|(column, name)| column.name.clone_from(name));
         Ok(bound)
     }
 

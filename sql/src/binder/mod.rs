@@ -1,22 +1,27 @@
 //! Stage 2: a syntax tree to a plan. The binder resolves names in the catalogue, checks types, and adds casts.
 
+mod constraints;
 mod expression;
 mod from;
+mod information;
 mod parameters;
 mod query;
 mod scope;
 pub(crate) mod tree;
 mod typing;
+mod with;
 mod write;
 
 pub(crate) use self::parameters::Parameters;
 use self::scope::{Level, ScopeColumn};
 use self::tree::{Node, Register};
-use crate::error::{Place, Result, unsupported};
+use self::with::WithItem;
+use crate::error::{Place, Result};
 use crate::limits::DEPTH_MAX;
-use crate::parser::ast::{DataStatement, SchemaChange};
+use crate::parser::ast::DataStatement;
 use crate::parser::too_deep;
 use crate::store::Catalog;
+use crate::store::keys::Id;
 use crate::value::Value;
 
 /// A plan, and the columns of its rows.
@@ -32,6 +37,12 @@ pub(crate) struct Binder<'a> {
     now: Value,
     /// The queries around the current expression, the innermost last.
     levels: Vec<Level>,
+    /// The items of `WITH` that the current query can name, the innermost last.
+    with: Vec<WithItem>,
+    /// The view whose text is being bound.
+    view: Option<Id>,
+    /// Whether the plan will never run, because only its columns are wanted.
+    is_probe: bool,
     /// The number of registers in use.
     pub(crate) registers: usize,
     // The parser bounds one text. These two bound a statement with its views.
@@ -41,35 +52,24 @@ pub(crate) struct Binder<'a> {
 
 impl<'a> Binder<'a> {
     pub(crate) fn new(catalog: &'a Catalog, parameters: Parameters<'a>, now: Value) -> Self {
-        Self { catalog, parameters, now, levels: Vec::new(), registers: 0, depth: 0, relations: 0 }
+        Self {
+            catalog,
+            parameters,
+            now,
+            levels: Vec::new(),
+            with: Vec::new(),
+            view: None,
+            is_probe: false,
+            registers: 0,
+            depth: 0,
+            relations: 0,
+        }
     }
 
     pub(crate) fn statement(&mut self, statement: &DataStatement) -> Result<Bound> {
         match statement {
             DataStatement::Query(query) => self.query(query),
-            DataStatement::Write(write) => self.write(write),
-        }
-    }
-
-    /// Checks the expressions that a schema change stores as text.
-    pub(crate) fn check(&mut self, change: &SchemaChange) -> Result<()> {
-        // A stored text cannot have parameters.
-        self.parameters = Parameters::Values(&[]);
-        match change {
-            SchemaChange::CreateView { columns, query, .. } => {
-                from::rename(&mut self.query(query)?.columns, columns)
-            }
-            SchemaChange::CreateTable { columns, .. } => {
-                columns.iter().try_for_each(|column| match &column.default {
-                    Some((default, _))
-                        if self.assigned(default, &column.name.text, column.declared)?.has_subquery() =>
-                    {
-                        Err(unsupported("a subquery in DEFAULT").at(default.place))
-                    }
-                    _ => Ok(()),
-                })
-            }
-            _ => Ok(()),
+            DataStatement::Write(write) => self.with_items(&write.with, |binder| binder.write(write)),
         }
     }
 

@@ -8,9 +8,16 @@ use crate::limits::PARAMETERS_MAX;
 use crate::value::{Function, Type, Value};
 
 pub(crate) enum Parameters<'a> {
-    Values(&'a [Value]),
+    /// `types` has those from an earlier description, if there was one. They decide the type of `NULL`.
+    Values { values: &'a [Value], types: &'a [Option<Type>] },
     /// The statement is only described. The list grows to its highest parameter, and `None` is a type to infer.
     Types(Vec<Option<Type>>),
+}
+
+impl<'a> Parameters<'a> {
+    pub(crate) fn untyped(values: &'a [Value]) -> Self {
+        Self::Values { values, types: &[] }
+    }
 }
 
 impl Binder<'_> {
@@ -18,9 +25,11 @@ impl Binder<'_> {
         let missing = || SqlState::UndefinedParameter.error("this parameter has no value");
         let at = number.checked_sub(1).filter(|at| *at < PARAMETERS_MAX).ok_or_else(missing)?;
         match &mut self.parameters {
-            Parameters::Values(values) => {
+            Parameters::Values { values, types } => {
                 let value = values.get(at).ok_or_else(missing)?;
-                value.check_range().map(|()| Typed::constant(value.clone()))
+                value.check_range()?;
+                let of = value.type_of().or(types.get(at).copied().flatten());
+                Ok(Typed { expr: Expr::Constant(value.clone()), of: of.filter(|of| *of != Type::Text) })
             }
             Parameters::Types(types) => {
                 types.resize(types.len().max(number), None);

@@ -9,7 +9,7 @@ use crate::error::{Place, Result, SqlState};
 use crate::limits::COLUMNS_MAX;
 use crate::parser::ast::{self, ExprKind, OrderItem, QueryBody, SelectItem, SetOperator};
 use crate::store::keys::Direction;
-use crate::value::{Type, Value};
+use crate::value::{Function, Type, Value};
 
 /// A select list: its columns, and the expression for each register.
 #[derive(Default)]
@@ -21,6 +21,10 @@ pub(super) struct Projection {
 
 impl Binder<'_> {
     pub(super) fn query(&mut self, query: &ast::Query) -> Result<Bound> {
+        self.with_items(&query.with, |binder| binder.query_body(query))
+    }
+
+    fn query_body(&mut self, query: &ast::Query) -> Result<Bound> {
         let mut bound = self.deeper(query.place, |binder| match &query.body {
             QueryBody::Select(select) => binder.select(select, &query.order),
             QueryBody::Values(rows) => sorted(binder.values(rows, query.place)?, &query.order),
@@ -40,9 +44,11 @@ impl Binder<'_> {
 
     fn count(&mut self, clause: &str, expr: Option<&ast::Expr>) -> Result<Box<Expr>> {
         let Some(expr) = expr else { return Ok(Box::new(Expr::Constant(Value::Null))) };
-        self.within(&[], |binder| binder.expression(expr))?
-            .require(Type::Integer, clause, expr.place)
-            .map(Box::new)
+        let count = self.within(&[], |binder| binder.expression(expr))?;
+        if count.of.is_some_and(Type::is_number) {
+            return count.coerce(Some(Type::Integer), expr.place).map(Box::new);
+        }
+        count.require(Type::Integer, clause, expr.place).map(Box::new)
     }
 
     fn values(&mut self, rows: &[Vec<ast::Expr>], place: Place) -> Result<Bound> {
@@ -226,11 +232,25 @@ impl Binder<'_> {
             keys.push((register, expr));
             check_width(keys.len(), key.place)?;
         }
+        self.add_dependent_keys(&mut keys);
         for expr in projection.outputs.iter_mut().map(|(_, expr)| expr).chain(&mut having) {
             read_keys(expr, &keys);
             self.check_grouped(expr, &keys)?;
         }
         Ok(Operator::Aggregate { keys, aggregates }.over([input]).filtered(having))
+    }
+
+    /// A primary key decides the other columns of its table. So grouping by those too gives the same groups.
+    fn add_dependent_keys(&mut self, keys: &mut Vec<(Register, Expr)>) {
+        let level = self.level();
+        for column in level.columns.iter().filter(|column| level.bare_uses.contains_key(&column.register)) {
+            let is_key = |register: &Register| keys.iter().any(|(key, _)| key == register);
+            if !is_key(&column.register)
+                && column.primary_key.as_ref().is_some_and(|key| key.iter().all(is_key))
+            {
+                keys.push((column.register, Expr::Register(column.register)));
+            }
+        }
     }
 
     /// Here an input column hides an output of the same name. In `ORDER BY` it is the other way round.
@@ -334,7 +354,8 @@ fn check_width(columns: usize, place: Place) -> Result<()> {
 fn default_name(expr: &ast::Expr) -> String {
     match &expr.kind {
         ExprKind::Column { name, .. } | ExprKind::Call { name, .. } => name.clone(),
-        ExprKind::Operator(crate::value::Function::Cast(_), operand) => default_name(&operand[0]),
+        ExprKind::Operator(Function::Cast(_), operand) => default_name(&operand[0]),
+        ExprKind::Operator(Function::Extract(_), _) => "extract".to_owned(),
         _ => "?column?".to_owned(),
     }
 }

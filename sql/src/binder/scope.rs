@@ -1,11 +1,14 @@
 //! The columns that an expression can name.
 
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use super::Binder;
 use super::tree::{Aggregate, Expr, Register};
 use super::typing::Typed;
-use crate::error::{Place, Result, SqlState};
+use crate::error::{Place, Result, SqlState, unsupported};
+use crate::parser::ast::Name;
+use crate::parser::missing;
 use crate::value::Type;
 
 #[derive(Clone)]
@@ -17,11 +20,13 @@ pub(crate) struct ScopeColumn {
     pub(crate) register: Register,
     /// Whether only `table.name` reaches the column. `JOIN … USING` hides one of each pair.
     pub(super) needs_table: bool,
+    /// That of its table. A query that groups by the key may use the column too.
+    pub(super) primary_key: Option<Rc<[Register]>>,
 }
 
 impl ScopeColumn {
     pub(super) fn new(name: String, of: Option<Type>, register: Register) -> Self {
-        Self { table: None, name, of, register, needs_table: false }
+        Self { table: None, name, of, register, needs_table: false, primary_key: None }
     }
 
     pub(super) fn typed(&self) -> Typed {
@@ -94,10 +99,18 @@ impl Binder<'_> {
                     .at(place));
             }
         }
-        let error = match table {
-            Some(table) => SqlState::UndefinedTable.error(format_args!("FROM has no table \"{table}\"")),
-            None => SqlState::UndefinedColumn.error(format_args!("the column \"{name}\" does not exist")),
-        };
-        Err(error.at(place))
+        let mut columns = self.levels.iter().flat_map(|level| &level.columns);
+        match (table, name) {
+            (Some(table), _) => {
+                Err(SqlState::UndefinedTable.error(format_args!("FROM has no table \"{table}\"")).at(place))
+            }
+            // These two are not reserved, because older tables may have such columns.
+            (None, "current_date") => self.now.cast(Type::Date).map(Typed::constant),
+            (None, "localtimestamp") => Ok(Typed::constant(self.now.clone())),
+            _ if columns.any(|column| column.table.as_deref() == Some(name)) => {
+                Err(unsupported("a row as a value").at(place))
+            }
+            _ => Err(missing::COLUMNS.error(&Name { text: name.to_owned(), place })),
+        }
     }
 }

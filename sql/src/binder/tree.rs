@@ -126,7 +126,15 @@ pub(crate) struct Write {
     pub(crate) old: Vec<Register>,
     pub(crate) new: Vec<Register>,
     pub(crate) on_conflict: Option<OnConflict>,
+    /// For each of the table's checks, whether the new row breaks it. These read only the new columns.
+    pub(crate) breaches: Vec<Expr>,
     pub(crate) place: Place,
+}
+
+impl Write {
+    pub(super) fn new(table: Rc<Table>, place: Place) -> Self {
+        Self { table, old: Vec::new(), new: Vec::new(), on_conflict: None, breaches: Vec::new(), place }
+    }
 }
 
 /// If one of these indexes has the new row's values, the stored row is updated instead, or left alone.
@@ -137,6 +145,8 @@ pub(crate) struct OnConflict {
     /// The stored row stays unless this is true.
     pub(crate) condition: Expr,
     pub(crate) updated: Vec<Expr>,
+    /// Whether the statement fails if it has written the stored row itself. `DO UPDATE` does.
+    pub(crate) refuses_own_rows: bool,
 }
 
 /// Lists the expressions of an operator, by shared or by unique reference.

@@ -1,10 +1,11 @@
 //! The types of functions, and implicit casts.
 //!
-//! `NULL` and a string literal take the type that their context needs, as in PostgreSQL. An integer becomes a real
-//! beside one. No other value changes its type without `CAST`.
+//! `NULL` and a string literal take the type that their context needs, as in PostgreSQL. A number or a date takes the
+//! wider type of a neighbour. No other value changes its type without `CAST`.
 
 use super::tree::Expr;
-use crate::error::{Error, Place, Result, SqlState};
+use crate::error::{Error, Place, Result, SqlState, unsupported};
+use crate::parser::upgrade::year_first;
 use crate::value::{AggregateFunction, Arithmetic, Comparison, Function, Type, Value};
 
 #[derive(Clone)]
@@ -20,10 +21,10 @@ impl Typed {
     }
 
     fn fits(&self, to: Type) -> bool {
-        self.of.is_none_or(|of| of == to || (of, to) == (Type::Integer, Type::Real))
+        self.of.is_none_or(|of| of.widens_to(to))
     }
 
-    /// Casts a value that fits the type.
+    /// Casts a value that a column of the type would accept.
     pub(super) fn coerce(self, to: Option<Type>, place: Place) -> Result<Expr> {
         match to {
             Some(to) if self.of.unwrap_or(Type::Text) != to => {
@@ -46,6 +47,14 @@ impl Typed {
 
 /// A cast. That of a constant fails at once, even if no row needs it.
 pub(super) fn conversion(function: Function, argument: Expr, place: Place) -> Result<Expr> {
+    if let Function::Cast(to) | Function::Assign(to) = function
+        && to.base == Type::Timestamp
+        && let Expr::Call(Function::YearFirst, string, _) = &argument
+        && let [Expr::Constant(Value::Text(text))] = &string[..]
+        && let Some(timestamp) = year_first(text)
+    {
+        return Ok(Expr::Constant(timestamp));
+    }
     match &argument {
         Expr::Constant(value) => {
             function.apply([value].into_iter()).map(Expr::Constant).map_err(|error| error.at(place))
@@ -60,8 +69,8 @@ pub(super) fn common_type(
     place: Place,
 ) -> Result<Option<Type>> {
     types.into_iter().flatten().try_fold(None, |common, of| match (common, of) {
-        (Some(Type::Integer), Type::Real) | (Some(Type::Real), Type::Integer) => Ok(Some(Type::Real)),
-        (Some(common), _) if common != of => Err(SqlState::DatatypeMismatch
+        (Some(common), _) if of.widens_to(common) => Ok(Some(common)),
+        (Some(common), _) if !common.widens_to(of) => Err(SqlState::DatatypeMismatch
             .error(format_args!("the types {common} and {of} do not match; use CAST"))
             .at(place)),
         _ => Ok(Some(of)),
@@ -110,13 +119,14 @@ pub(super) fn aggregate_signature(
     match function {
         AggregateFunction::Count => Some([of, Some(Type::Integer)]),
         AggregateFunction::Min | AggregateFunction::Max => Some([of, of]),
-        AggregateFunction::Sum => Some([Some(numeric(of)?); 2]),
-        AggregateFunction::Avg => Some([Some(numeric(of)?), Some(Type::Real)]),
+        AggregateFunction::Sum => Some([Some(number(of)?); 2]),
+        AggregateFunction::Avg if of == Some(Type::Real) => Some([of, of]),
+        AggregateFunction::Avg => Some([Some(number(of)?), Some(Type::Numeric)]),
     }
 }
 
-fn numeric(of: Option<Type>) -> Option<Type> {
-    Some(of.unwrap_or(Type::Integer)).filter(|of| matches!(of, Type::Integer | Type::Real))
+fn number(of: Option<Type>) -> Option<Type> {
+    Some(of.unwrap_or(Type::Integer)).filter(|of| of.is_number())
 }
 
 pub(super) fn no_such_call(name: impl std::fmt::Display, arguments: &[Typed], place: Place) -> Error {
@@ -134,27 +144,49 @@ type Signature = (Vec<Option<Type>>, Option<Type>);
 
 fn signature(function: Function, arguments: &[Typed]) -> Option<Signature> {
     use Function as F;
-    use Type::{Boolean, Integer, Real, Text};
+    use Type::{Boolean, Integer, Numeric, Real, Text};
     let count = arguments.len();
     let common = || common_type(arguments.iter().map(|argument| argument.of), Place::default()).ok();
     let all = |of: Option<Type>, result: Option<Type>| Some((vec![of; count], result));
     let fixed =
         |types: &[Type], result: Type| Some((types.iter().copied().map(Some).collect(), Some(result)));
+    let first = arguments.first().and_then(|argument| argument.of);
     match (function, count) {
         (F::And | F::Or | F::Not, _) => all(Some(Boolean), Some(Boolean)),
         (F::Compare(_) | F::IsNull | F::IsDistinct | F::In | F::Between, _) => all(common()?, Some(Boolean)),
         (F::Coalesce | F::Greatest | F::Least, 1..) | (F::NullIf, 2) => all(common()?, common()?),
-        (F::Arithmetic(_), 2) | (F::Negate | F::Abs, 1) => {
-            numeric(common()?).and_then(|of| all(Some(of), Some(of)))
+        (F::Abs, 1) if first.is_none() && matches!(arguments[0].expr, Expr::Constant(Value::Text(_))) => {
+            fixed(&[Real], Real)
         }
+        (F::Arithmetic(_), 2) | (F::Negate | F::Abs, 1) => {
+            number(common()?).and_then(|of| all(Some(of), Some(of)))
+        }
+        (F::Ceil | F::Floor | F::Round | F::Sqrt, 1) if first == Some(Numeric) => fixed(&[Numeric], Numeric),
         (F::Ceil | F::Floor | F::Round | F::Sqrt, 1) => fixed(&[Real], Real),
-        (F::Round, 2) => fixed(&[Real, Integer], Real),
+        (F::Round, 2) if first == Some(Real) => fixed(&[Real, Integer], Real),
+        (F::Round, 2) => fixed(&[Numeric, Integer], Numeric),
+        (F::Extract(_), 1) => fixed(&[first.filter(|of| of.is_time())?], Numeric),
         (F::ConcatAll, 1..) => all(None, Some(Text)),
-        (F::Like, 2) => fixed(&[Text, Text], Boolean),
+        (F::Like | F::ILike, 2) => fixed(&[Text, Text], Boolean),
         (F::Length, 1) => fixed(&[Text], Integer),
         (F::Lower | F::Upper | F::Trim, 1) | (F::Replace, 3) | (F::Concat, 2) => all(Some(Text), Some(Text)),
         (F::Substring, 2 | 3) => fixed(&[Text, Integer, Integer][..count], Text),
         _ => None,
+    }
+}
+
+/// A sum or a difference with a date or a timestamp. Only whole days are supported.
+fn date_signature(operator: Arithmetic, arguments: &[Typed], place: Place) -> Result<Signature> {
+    use Arithmetic::{Add, Subtract};
+    use Type::{Date, Integer};
+    match (arguments[0].of, operator, arguments[1].of) {
+        (Some(Date), _, Some(Integer)) | (Some(Integer), Add, Some(Date)) => Ok((vec![None; 2], Some(Date))),
+        (Some(Date) | None, Subtract, Some(Date) | None) => Ok((vec![Some(Date); 2], Some(Integer))),
+        (Some(left), Subtract, Some(right)) if left.is_time() && right.is_time() => {
+            Err(unsupported("an interval").at(place))
+        }
+        (None, ..) | (.., None) => Err(unsupported("an interval").at(place)),
+        _ => Err(no_such_call(Function::Arithmetic(operator), arguments, place)),
     }
 }
 
@@ -182,6 +214,14 @@ pub(super) fn call(function: Function, mut arguments: Vec<Typed>, place: Place) 
     }
     let (types, of) = match function {
         Function::Cast(to) => return cast(arguments.remove(0), to, place),
+        Function::Arithmetic(operator @ (Arithmetic::Add | Arithmetic::Subtract))
+            if arguments.iter().any(|argument| argument.of.is_some_and(Type::is_time)) =>
+        {
+            date_signature(operator, &arguments, place)?
+        }
+        Function::YearFirst => {
+            return Ok(Typed { expr: Expr::Call(function, vec![arguments.remove(0).expr], place), of: None });
+        }
         Function::Case => case_signature(&arguments, place)?,
         _ => signature(function, &arguments)
             .filter(|(types, _)| {
@@ -189,8 +229,11 @@ pub(super) fn call(function: Function, mut arguments: Vec<Typed>, place: Place) 
             })
             .ok_or_else(|| no_such_call(function, &arguments, place))?,
     };
+    // PostgreSQL compares dates and timestamps without a cast, so `nullif` keeps the type of the first.
+    let kept = arguments[0].of.filter(|of| function == Function::NullIf && of.is_time());
     let arguments = arguments.into_iter().zip(types).map(|(argument, to)| argument.coerce(to, place));
-    Ok(Typed { expr: simplified(function, arguments.collect::<Result<_>>()?, place), of })
+    let result = Typed { expr: simplified(function, arguments.collect::<Result<_>>()?, place), of };
+    Ok(Typed { expr: result.coerce(kept, place)?, of: kept.or(of) })
 }
 
 fn cast(argument: Typed, to: crate::value::DeclaredType, place: Place) -> Result<Typed> {

@@ -10,26 +10,36 @@ use super::{Binder, Bound};
 use crate::error::{Place, Result, SqlState, unsupported};
 use crate::parser;
 use crate::parser::ast::{self, ExprKind, Name, QueryBody, WriteKind};
-use crate::store::{Column, IndexState, Table};
-use crate::value::{DeclaredType, Function, Value};
+use crate::store::{Column, IndexState, Relation, Table};
+use crate::value::{DeclaredType, Function, Modifier, Value};
 
 impl Binder<'_> {
     pub(super) fn write(&mut self, statement: &ast::Write) -> Result<Bound> {
+        if let Some(Relation::View(_)) = self.catalog.get(&statement.table.text) {
+            return Err(unsupported("a write through a view").at(statement.table.place));
+        }
         let (mut table, place) = (self.catalog.table(&statement.table)?, statement.table.place);
         // `REPLACE` is SQLite's statement, and SQLite enforces no length ("Datatypes In SQLite", §3.1.1).
-        if let WriteKind::Insert { on_conflict: Some(ast::OnConflict::Replace), .. } = statement.kind {
-            let unpadded = Rc::make_mut(&mut table).columns.iter_mut().filter(|it| !it.declared.is_padded);
-            unpadded.for_each(|column| column.declared.length = None);
+        if let WriteKind::Insert(ast::Insert { on_conflict: Some(ast::OnConflict::Replace), .. }) =
+            statement.kind
+        {
+            for column in &mut Rc::make_mut(&mut table).columns {
+                if let Modifier::Varying(_) = column.declared.modifier {
+                    column.declared.modifier = Modifier::None;
+                }
+            }
         }
         let alias = &statement.alias.as_ref().unwrap_or(&statement.table).text;
-        let mut write =
-            Write { table: Rc::clone(&table), old: Vec::new(), new: Vec::new(), on_conflict: None, place };
+        let mut write = Write::new(Rc::clone(&table), place);
         let input = match &statement.kind {
-            WriteKind::Insert { columns, source, on_conflict } => {
+            WriteKind::Insert(insert) => {
                 write.new = self.row_registers(&table);
-                write.on_conflict =
-                    on_conflict.as_ref().map(|clause| self.on_conflict(clause, &write, alias)).transpose()?;
-                self.new_rows(&write, columns, source)?
+                write.on_conflict = insert
+                    .on_conflict
+                    .as_ref()
+                    .map(|clause| self.on_conflict(clause, &write, alias))
+                    .transpose()?;
+                self.new_rows(&write, insert)?
             }
             WriteKind::Update(update) => {
                 let (node, columns) = self.old_rows(&mut write, alias, update.filter.as_ref())?;
@@ -46,7 +56,7 @@ impl Binder<'_> {
         if projection.outputs.iter().any(|(_, expr)| expr.has_subquery()) {
             return Err(unsupported("a subquery in RETURNING").at(place));
         }
-        let node = Operator::Write(Box::new(write)).over([input]);
+        let node = self.checked_write(write, input)?;
         let node = if statement.returning.is_empty() {
             node
         } else {
@@ -66,7 +76,8 @@ impl Binder<'_> {
         Ok((node.filtered(self.within(&columns, |binder| binder.conditions("WHERE", filter))?), columns))
     }
 
-    fn new_rows(&mut self, write: &Write, names: &[Name], source: &ast::Query) -> Result<Node> {
+    fn new_rows(&mut self, write: &Write, insert: &ast::Insert) -> Result<Node> {
+        let ast::Insert { columns: names, source, overrides_ids, .. } = insert;
         let table = &write.table;
         let targets = if names.is_empty() {
             (0..table.visible_columns().len()).collect()
@@ -87,15 +98,18 @@ impl Binder<'_> {
             .map(|column| self.default(column, write.place))
             .collect::<Result<Vec<_>>>()?;
         // The rows of plain `VALUES` take their types from the table, and may say `DEFAULT`.
-        if let ast::Query { body: QueryBody::Values(values), limit: None, offset: None, order, .. } = source
+        if let ast::Query { body: QueryBody::Values(values), limit: None, offset: None, order, with, .. } =
+            &**source
             && order.is_empty()
+            && with.is_empty()
         {
             let mut rows = Vec::new();
             for values in values {
                 check_count(values.len(), values.first().map_or(source.place, |first| first.place))?;
                 let mut row = defaults.clone();
                 for (value, at) in values.iter().zip(&targets) {
-                    row[*at] = self.within(&[], |binder| binder.value_for(&table.columns[*at], value))?;
+                    row[*at] = self
+                        .within(&[], |binder| binder.value_for(&table.columns[*at], value, *overrides_ids))?;
                 }
                 rows.push(row);
             }
@@ -104,8 +118,8 @@ impl Binder<'_> {
         let Bound { node, columns } = self.query(source)?;
         check_count(columns.len(), source.place)?;
         for (column, at) in columns.iter().zip(&targets) {
-            defaults[*at] =
-                assign(column.typed(), &table.columns[*at].name, table.columns[*at].declared, source.place)?;
+            check_settable(&table.columns[*at], *overrides_ids, source.place)?;
+            defaults[*at] = given_value(column.typed(), &table.columns[*at], source.place)?;
         }
         Ok(Operator::Project(write.new.iter().copied().zip(defaults).collect()).over([node]))
     }
@@ -115,7 +129,7 @@ impl Binder<'_> {
         let mut row = Vec::from_iter(old.iter().copied().map(Expr::Register));
         for (name, value) in &update.assignments {
             let at = table.position(name)?;
-            row[at] = self.value_for(&table.columns[at], value)?;
+            row[at] = self.value_for(&table.columns[at], value, false)?;
         }
         Ok(row)
     }
@@ -141,24 +155,40 @@ impl Binder<'_> {
                 if conditions.iter().chain(&updated).any(Expr::has_subquery) {
                     return Err(unsupported("a subquery in ON CONFLICT").at(columns[0].place));
                 }
+                let asks_for_id = |(column, expr): (&Column, &Expr)| {
+                    column.sequence.is_some() && *expr == Expr::Constant(Value::Null)
+                };
+                if table.columns.iter().zip(&updated).any(asks_for_id) {
+                    return Err(unsupported("a new id in DO UPDATE").at(columns[0].place));
+                }
                 conditions.push(truth(true));
                 (unique_indexes(table, columns)?, Expr::Call(Function::And, conditions, write.place), updated)
             }
         };
-        Ok(OnConflict { indexes, stored, condition, updated })
+        let refuses_own_rows = matches!(clause, ast::OnConflict::Update { .. });
+        Ok(OnConflict { indexes, stored, condition, updated, refuses_own_rows })
     }
 
-    fn value_for(&mut self, column: &Column, value: &ast::Expr) -> Result<Expr> {
+    fn value_for(&mut self, column: &Column, value: &ast::Expr, overrides_ids: bool) -> Result<Expr> {
         match value.kind {
             ExprKind::Default => self.default(column, value.place),
-            _ => self.assigned(value, &column.name, column.declared),
+            _ => {
+                check_settable(column, overrides_ids, value.place)?;
+                given_value(self.expression(value)?, column, value.place)
+            }
         }
     }
 
-    fn default(&mut self, column: &Column, place: Place) -> Result<Expr> {
+    /// An identity column gets `NULL`, which the machine replaces with an id.
+    pub(super) fn default(&mut self, column: &Column, place: Place) -> Result<Expr> {
         match &column.default {
             Some(text) => {
-                self.assigned(&parser::stored_expression(text, place)?, &column.name, column.declared)
+                let default = parser::stored_expression(text, place)?;
+                // A default sees no column, even one that is named `current_date`.
+                let outer = std::mem::take(&mut self.levels);
+                let value = self.assigned(&default, &column.name, column.declared);
+                self.levels = outer;
+                value
             }
             None => Ok(Expr::Constant(Value::Null)),
         }
@@ -172,6 +202,23 @@ impl Binder<'_> {
     ) -> Result<Expr> {
         assign(self.expression(value)?, column, declared, value.place)
     }
+}
+
+fn check_settable(column: &Column, overrides_ids: bool, place: Place) -> Result<()> {
+    if !overrides_ids && column.sequence.is_some_and(|sequence| sequence.identity.is_always) {
+        let message = format_args!(
+            "the column \"{}\" is GENERATED ALWAYS; leave it out, or write DEFAULT",
+            column.name
+        );
+        return Err(SqlState::GeneratedAlways.error(message).at(place));
+    }
+    Ok(())
+}
+
+/// Converts a value that stands in place of a column's default.
+pub(super) fn given_value(value: Typed, column: &Column, place: Place) -> Result<Expr> {
+    let expr = assign(value, &column.name, column.declared, place)?;
+    Ok(if column.sequence.is_some() { Expr::Call(Function::GivenId, vec![expr], place) } else { expr })
 }
 
 fn assign(value: Typed, column: &str, declared: DeclaredType, place: Place) -> Result<Expr> {
@@ -191,9 +238,9 @@ fn unique_indexes(table: &Table, names: &[Name]) -> Result<Vec<usize>> {
     let columns = table.positions(names)?;
     let matches = |at: &usize| {
         let index = &table.indexes[*at];
-        let has_columns =
-            index.columns.len() == columns.len() && columns.iter().all(|it| index.columns.contains(it));
-        index.is_unique() && index.state == IndexState::Public && (names.is_empty() || has_columns)
+        index.is_unique()
+            && index.state == IndexState::Public
+            && (names.is_empty() || index.has_exactly(&columns))
     };
     let indexes = Vec::from_iter((0..table.indexes.len()).filter(matches));
     match names.first() {

@@ -3,6 +3,7 @@
 use super::assembler::{Assembler, Label};
 use super::program::Op;
 use crate::binder::tree::{Expr, Register, Subquery, SubqueryKind};
+use crate::error::SqlState;
 use crate::value::{Comparison, Function, Value};
 
 const TRUE: Value = Value::Boolean(true);
@@ -134,7 +135,9 @@ impl Assembler {
                 code.rows(node, &mut |code| {
                     code.block(|code, first| {
                         code.jump(Op::JumpUnless(has_row, TRUE), first);
-                        code.add_at(Op::TooManyRows, *place);
+                        let error =
+                            SqlState::CardinalityViolation.error("this subquery has more than one row");
+                        code.add_at(Op::Fail(error), *place);
                     });
                     code.set(has_row, TRUE);
                     code.copy(*column, into);

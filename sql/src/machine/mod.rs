@@ -1,6 +1,7 @@
 //! Stage 4: a plan to bytecode, and the machine that runs it. Like SQLite's, it has registers, cursors and subroutines.
 //!
-//! Read `program.rs` for the instructions, `operators.rs` and `expressions.rs` for the compiler, and this file for the loop.
+//! Read `program.rs` for the instructions, and this file for the loop. The compiler is in `operators.rs`, `writes.rs` and
+//! `expressions.rs`.
 
 mod assembler;
 mod buffer;
@@ -8,6 +9,7 @@ mod expressions;
 mod operators;
 mod program;
 mod scratch;
+mod writes;
 
 use std::ops::{Index, IndexMut};
 
@@ -18,7 +20,7 @@ use self::scratch::Scratch;
 use crate::binder::tree::{Node, Register, Usage};
 use crate::error::{Result, SqlState};
 use crate::store::keys::RowReader;
-use crate::store::{Cursor, Store};
+use crate::store::{Cursor, RowChange, Store};
 use crate::value::Value;
 
 /// A server's replicas share the thread. So the machine gives way after this many instructions.
@@ -39,6 +41,8 @@ pub(crate) fn compile(node: &Node, columns: Vec<Register>, registers: usize) -> 
 pub(crate) struct Output {
     pub(crate) rows: Vec<Vec<Value>>,
     pub(crate) count: u64,
+    /// The written rows, if their table has a foreign key or is the parent of one.
+    pub(crate) changes: Vec<RowChange>,
 }
 
 struct RegisterFile(Vec<Value>);
@@ -93,9 +97,11 @@ pub(crate) async fn run(program: Program, store: &mut Store, bytes_max: usize) -
             store.give_way().await?;
         }
         let jumps = match op {
-            Op::Next { .. } | Op::Insert { .. } | Op::Delete { .. } | Op::FindConflict { .. } => {
-                machine.access(op, store).await
-            }
+            Op::Next { .. }
+            | Op::Insert { .. }
+            | Op::Delete { .. }
+            | Op::FindConflict { .. }
+            | Op::Reserve { .. } => machine.access(op, store).await,
             _ => machine.compute(op),
         };
         if jumps.map_err(|error| error.at(*place))? {
@@ -115,9 +121,9 @@ impl Machine {
                     self.cursors[cursor.0].as_mut().expect("a cursor must be opened before it is read");
                 let Some(row) = cursor.next(store).await? else { return Ok(true) };
                 let mut row = RowReader(&row);
-                for column in columns {
+                for (column, definition) in columns.iter().zip(&cursor.table.columns) {
                     match column {
-                        Some(register) => registers[register] = row.value()?,
+                        Some(register) => registers[register] = row.value(definition.declared.base)?,
                         None => row.skip()?,
                     }
                 }
@@ -128,7 +134,12 @@ impl Machine {
                 let Some(row) = store.find_conflict(table, indexes, &registers.row(row)).await? else {
                     return Ok(true);
                 };
-                registers.set_row(stored, RowReader(&row).values(stored.len())?);
+                registers.set_row(stored, table.decode_row(&row)?);
+            }
+            Op::Reserve { sequence, count, latest } => {
+                if let Value::Integer(count @ 1..) = registers[count] {
+                    registers[latest] = Value::Integer(store.reserve_ids(sequence, count).await?);
+                }
             }
             _ => panic!("{op} does not use the store"),
         }
@@ -169,8 +180,11 @@ impl Machine {
                     );
                 }
             }
-            Op::TooManyRows => {
-                return Err(SqlState::CardinalityViolation.error("this subquery has more than one row"));
+            Op::Fail(error) => return Err(error.clone()),
+            Op::Track { old, new } => {
+                scratch.charge(scratch::footprint(registers.each(old).chain(registers.each(new))))?;
+                let [old, new] = [old, new].map(|row| (!row.is_empty()).then(|| registers.row(row)));
+                self.output.changes.push(RowChange { old, new });
             }
             Op::Emit(columns) => {
                 self.output.count += 1;
@@ -223,7 +237,11 @@ impl Machine {
                     registers[result] = accumulator.result(*function)?;
                 }
             }
-            Op::Next { .. } | Op::Insert { .. } | Op::Delete { .. } | Op::FindConflict { .. } => {
+            Op::Next { .. }
+            | Op::Insert { .. }
+            | Op::Delete { .. }
+            | Op::FindConflict { .. }
+            | Op::Reserve { .. } => {
                 panic!("{op} needs the store")
             }
         }

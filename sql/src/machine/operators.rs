@@ -6,7 +6,7 @@
 
 use super::assembler::Assembler;
 use super::program::{Op, Slot};
-use crate::binder::tree::{Aggregate, Expr, Join, Node, OnConflict, Operator, Register, Scan, Write};
+use crate::binder::tree::{Aggregate, Expr, Join, Node, Operator, Register, Scan};
 use crate::error::Place;
 use crate::parser::ast::SetOperator;
 use crate::store::keys::Direction;
@@ -92,7 +92,7 @@ impl Assembler {
     }
 
     /// Fills a buffer with a node's rows. `key` adds the code for a row's key.
-    fn save(
+    pub(super) fn save(
         &mut self,
         node: &Node,
         buffer: Slot,
@@ -106,7 +106,7 @@ impl Assembler {
     }
 
     /// Produces those saved rows of a node that have this key. An empty key gives all, sorted.
-    fn restore(&mut self, node: &Node, buffer: Slot, key: Vec<Register>, consume: Consumer<'_>) {
+    pub(super) fn restore(&mut self, node: &Node, buffer: Slot, key: Vec<Register>, consume: Consumer<'_>) {
         self.add(Op::Seek { buffer, key });
         self.repeat(Op::Restore { buffer, row: self.live_outputs(node) }, Place::default(), consume);
     }
@@ -266,53 +266,5 @@ impl Assembler {
                 consume(code);
             });
         });
-    }
-
-    /// All reads come first, or the statement would meet its own rows. All deletions come next, so that `SET id = id + 1`
-    /// succeeds in any order of rows.
-    fn write(
-        &mut self,
-        input: &Node,
-        Write { table, old, new, on_conflict, place }: &Write,
-        consume: Consumer<'_>,
-    ) {
-        let buffer = self.slot();
-        self.save(input, buffer, &mut |_| Vec::new());
-        if !old.is_empty() {
-            self.restore(input, buffer, Vec::new(), &mut |code| {
-                code.add_at(Op::Delete { table: table.clone(), row: old.clone() }, *place);
-                if new.is_empty() {
-                    consume(code);
-                }
-            });
-        }
-        if new.is_empty() {
-            return;
-        }
-        self.restore(input, buffer, Vec::new(), &mut |code| {
-            code.block(|code, skip| {
-                if let Some(OnConflict { indexes, stored, condition, updated }) = on_conflict {
-                    code.block(|code, insert| {
-                        let (indexes, row) = (indexes.clone(), new.clone());
-                        code.jump(
-                            Op::FindConflict { table: table.clone(), indexes, row, stored: stored.clone() },
-                            insert,
-                        );
-                        code.require(condition, skip);
-                        code.assign_together(updated, new);
-                        code.add_at(Op::Delete { table: table.clone(), row: stored.clone() }, *place);
-                    });
-                }
-                code.add_at(Op::Insert { table: table.clone(), row: new.clone() }, *place);
-                consume(code);
-            });
-        });
-    }
-
-    /// The expressions may read the registers that they are to set.
-    fn assign_together(&mut self, exprs: &[Expr], registers: &[Register]) {
-        let copies = Vec::from_iter(exprs.iter().map(|_| self.register()));
-        exprs.iter().zip(&copies).for_each(|(expr, copy)| self.assign(expr, *copy));
-        copies.iter().zip(registers).for_each(|(copy, register)| self.copy(*copy, *register));
     }
 }

@@ -6,10 +6,10 @@ use std::rc::Rc;
 use transaction::Order;
 
 use crate::binder::tree::{Expr, Register};
-use crate::error::Place;
+use crate::error::{Error, Place};
 use crate::planner::where_clause;
 use crate::store::keys::Direction;
-use crate::store::{ColumnTest, KeyRange, Table};
+use crate::store::{ColumnTest, KeyRange, Sequence, Table};
 use crate::text::listed;
 use crate::value::{AggregateFunction, Comparison, Function, Value};
 
@@ -48,8 +48,7 @@ pub(super) enum Op {
     CountDown(Register),
     /// Fails if a limit or an offset is negative.
     CheckCount(Register),
-    /// Fails, because a scalar subquery has a second row.
-    TooManyRows,
+    Fail(Error),
     /// Returns a row to the caller.
     Emit(Vec<Register>),
 
@@ -92,6 +91,17 @@ pub(super) enum Op {
         indexes: Vec<usize>,
         row: Vec<Register>,
         stored: Vec<Register>,
+    },
+    /// Takes `count` ids. `latest` gets the one before the first.
+    Reserve {
+        sequence: Sequence,
+        count: Register,
+        latest: Register,
+    },
+    /// Returns the change of a row to the caller, for the foreign keys. A side without a row has no registers.
+    Track {
+        old: Vec<Register>,
+        new: Vec<Register>,
     },
 
     /// Empties a buffer, a bag or a table of groups.
@@ -186,7 +196,7 @@ impl Display for Op {
             Self::Once(flag) => write!(f, "Once {flag}"),
             Self::CountDown(counter) => write!(f, "CountDown {counter}"),
             Self::CheckCount(count) => write!(f, "CheckCount {count}"),
-            Self::TooManyRows => write!(f, "TooManyRows"),
+            Self::Fail(error) => write!(f, "Fail {}", error.state.code()),
             Self::Emit(row) => write!(f, "Emit ({})", listed(row)),
             Self::Copy { from, into } => write!(f, "Copy {into} = {from}"),
             Self::Call { function, arguments, into } => {
@@ -205,6 +215,8 @@ impl Display for Op {
             Self::FindConflict { table, row, stored, .. } => {
                 write!(f, "FindConflict {} [{}] ({})", table.name, listed(row), listed(stored))
             }
+            Self::Reserve { count, latest, .. } => write!(f, "Reserve {count} after {latest}"),
+            Self::Track { old, new } => write!(f, "Track ({}) ({})", listed(old), listed(new)),
             Self::Clear(slot) => write!(f, "Clear {slot}"),
             Self::Save { buffer, key, row } => {
                 write!(

@@ -152,7 +152,7 @@ impl Scratch {
             }
         };
         for (accumulator, (function, value)) in group.accumulators.iter_mut().zip(arguments) {
-            growth += accumulator.add(function, value);
+            growth += accumulator.add(function, value)?;
         }
         self.charge_to(table, growth)
     }

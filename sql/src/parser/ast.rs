@@ -1,5 +1,9 @@
 //! The syntax tree. Its names are not yet resolved.
 
+use std::rc::Rc;
+
+use serde::{Deserialize, Serialize};
+
 use crate::error::Place;
 use crate::value::{DeclaredType, Function, Value};
 
@@ -24,8 +28,10 @@ pub(crate) enum Statement {
     Rollback,
     Set {
         setting: Name,
-        value: Name,
+        /// `None` is `DEFAULT`.
+        value: Option<Name>,
     },
+    Show(Name),
     Vacuum,
     Copy(CopyTarget),
     /// Without a name, it removes all prepared statements.
@@ -51,6 +57,7 @@ pub(crate) enum DataStatement {
 }
 
 pub(crate) struct Write {
+    pub(crate) with: Vec<Rc<NamedQuery>>,
     pub(crate) table: Name,
     pub(crate) alias: Option<Name>,
     pub(crate) kind: WriteKind,
@@ -58,9 +65,17 @@ pub(crate) struct Write {
 }
 
 pub(crate) enum WriteKind {
-    Insert { columns: Vec<Name>, source: Box<Query>, on_conflict: Option<OnConflict> },
+    Insert(Insert),
     Update(Update),
     Delete { filter: Option<Expr> },
+}
+
+pub(crate) struct Insert {
+    pub(crate) columns: Vec<Name>,
+    /// `OVERRIDING SYSTEM VALUE`
+    pub(crate) overrides_ids: bool,
+    pub(crate) source: Box<Query>,
+    pub(crate) on_conflict: Option<OnConflict>,
 }
 
 pub(crate) struct Update {
@@ -82,12 +97,12 @@ pub(crate) enum OnConflict {
 }
 
 pub(crate) enum SchemaChange {
-    CreateTable { name: Name, if_absent: bool, columns: Vec<ColumnDefinition>, keys: Vec<KeyDefinition> },
+    CreateTable { name: Name, if_absent: bool, parts: TableParts },
     CreateIndex(IndexDefinition),
     CreateView { name: Name, columns: Vec<Name>, query: Box<Query>, text: String },
-    AddKey { table: Name, key: KeyDefinition },
-    Drop { kind: RelationKind, names: Vec<Name>, if_present: bool },
-    Truncate(Vec<Name>),
+    AlterTable { name: Name, if_present: bool, additions: Vec<Addition> },
+    Drop { kind: RelationKind, names: Vec<Name>, if_present: bool, cascades: bool },
+    Truncate { names: Vec<Name>, restarts_ids: bool, cascades: bool },
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -97,12 +112,64 @@ pub(crate) enum RelationKind {
     View,
 }
 
+/// Columns and constraints. The constraints that follow a column are listed like the others.
+#[derive(Default)]
+pub(crate) struct TableParts {
+    pub(crate) columns: Vec<ColumnDefinition>,
+    pub(crate) keys: Vec<KeyDefinition>,
+    pub(crate) checks: Vec<CheckDefinition>,
+    pub(crate) foreign_keys: Vec<ForeignKeyDefinition>,
+}
+
+/// One `ADD` of `ALTER TABLE`: a constraint, or a column with its constraints.
+pub(crate) struct Addition {
+    pub(crate) if_absent: bool,
+    pub(crate) parts: TableParts,
+}
+
 pub(crate) struct ColumnDefinition {
     pub(crate) name: Name,
     pub(crate) declared: DeclaredType,
     pub(crate) is_required: bool,
     /// The expression, and its text for the catalogue.
     pub(crate) default: Option<(Expr, String)>,
+    pub(crate) identity: Option<Identity>,
+}
+
+/// The ids of a `serial` or an identity column.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Identity {
+    /// `GENERATED ALWAYS` refuses other values.
+    pub(crate) is_always: bool,
+    pub(crate) start: i64,
+    pub(crate) increment: i64,
+}
+
+pub(crate) struct CheckDefinition {
+    pub(crate) name: Option<Name>,
+    pub(crate) condition: Expr,
+    pub(crate) text: String,
+}
+
+pub(crate) struct ForeignKeyDefinition {
+    pub(crate) name: Option<Name>,
+    pub(crate) columns: Vec<Name>,
+    pub(crate) parent: Name,
+    /// None stand for the primary key.
+    pub(crate) parent_columns: Vec<Name>,
+    pub(crate) on_delete: Action,
+    pub(crate) on_update: Action,
+}
+
+/// The effect on a row when its parent is deleted, or gets another key.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Action {
+    /// `NO ACTION`: the row must have a parent again when the statement ends.
+    None,
+    Restrict,
+    Cascade,
+    SetNull,
+    SetDefault,
 }
 
 /// `PRIMARY KEY` or `UNIQUE`.
@@ -120,7 +187,14 @@ pub(crate) struct IndexDefinition {
     pub(crate) columns: Vec<Name>,
 }
 
+/// An item of `WITH`.
+pub(crate) struct NamedQuery {
+    pub(crate) alias: Alias,
+    pub(crate) query: Query,
+}
+
 pub(crate) struct Query {
+    pub(crate) with: Vec<Rc<NamedQuery>>,
     pub(crate) body: QueryBody,
     pub(crate) order: Vec<OrderItem>,
     pub(crate) limit: Option<Expr>,
@@ -179,8 +253,9 @@ pub(crate) struct OrderItem {
 
 /// An item of `FROM`.
 pub(crate) enum Source {
-    /// A table or a view.
+    /// A table, a view or an item of `WITH`.
     Relation {
+        schema: Option<Schema>,
         name: Name,
         alias: Option<Alias>,
     },
@@ -195,6 +270,12 @@ pub(crate) enum Source {
         on: Option<Expr>,
         using: Vec<Name>,
     },
+}
+
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) enum Schema {
+    Public,
+    Information,
 }
 
 pub(crate) struct Alias {

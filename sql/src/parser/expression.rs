@@ -2,10 +2,10 @@
 
 use super::ast::{Expr, ExprKind};
 use super::token::Token;
-use super::{Parser, too_deep};
-use crate::error::{Place, Result, SqlState, unsupported};
+use super::{Parser, missing, too_deep};
+use crate::error::{Place, Result, unsupported};
 use crate::limits::DEPTH_MAX;
-use crate::value::{Arithmetic, Comparison, DeclaredType, Function, Type, Value};
+use crate::value::{Arithmetic, Comparison, Function, Type, Value};
 
 /// How tightly an operator binds.
 #[derive(Clone, Copy, PartialEq, PartialOrd)]
@@ -41,32 +41,8 @@ const BINARY: [(&str, Function, Level); 15] = [
     ("%", Function::Arithmetic(Arithmetic::Remainder), Level::Product),
 ];
 
-const MEMBERSHIPS: [&str; 6] = ["in", "between", "like", "not in", "not between", "not like"];
-
-/// Longer names stand before their prefixes.
-const TYPES: [(&str, Type); 21] = [
-    ("boolean", Type::Boolean),
-    ("bool", Type::Boolean),
-    ("integer", Type::Integer),
-    ("int", Type::Integer),
-    ("smallint", Type::Integer),
-    ("bigint", Type::Integer),
-    ("int2", Type::Integer),
-    ("int4", Type::Integer),
-    ("int8", Type::Integer),
-    ("real", Type::Real),
-    ("float", Type::Real),
-    ("float4", Type::Real),
-    ("float8", Type::Real),
-    ("double precision", Type::Real),
-    ("text", Type::Text),
-    ("varchar", Type::Text),
-    ("character varying", Type::Text),
-    ("character", Type::Text),
-    ("char", Type::Text),
-    ("timestamp without time zone", Type::Timestamp),
-    ("timestamp", Type::Timestamp),
-];
+const MEMBERSHIPS: [&str; 8] =
+    ["in", "between", "like", "ilike", "not in", "not between", "not like", "not ilike"];
 
 fn node(kind: ExprKind, place: Place) -> Result<Expr> {
     let below = match &kind {
@@ -99,8 +75,12 @@ impl Parser<'_> {
         self.above(Level::Lowest)
     }
 
-    /// An expression of operators that bind more tightly than `NOT`. A column's constraints may follow it.
-    pub(super) fn operand(&mut self) -> Result<Expr> {
+    /// An expression that a column's constraints may follow.
+    pub(super) fn default_value(&mut self) -> Result<Expr> {
+        self.above(Level::Is)
+    }
+
+    fn operand(&mut self) -> Result<Expr> {
         self.above(Level::Membership)
     }
 
@@ -108,7 +88,8 @@ impl Parser<'_> {
     fn above(&mut self, floor: Level) -> Result<Expr> {
         self.descend()?;
         let mut left = self.prefixed()?;
-        loop {
+        // Most expressions are values in a list, and need no search for an operator.
+        while !matches!(self.peek(), Token::Symbol("," | ")")) {
             let place = self.place();
             left = if let Some((_, function, level)) =
                 BINARY.into_iter().find(|(symbol, _, level)| *level > floor && self.sees(symbol))
@@ -118,13 +99,19 @@ impl Parser<'_> {
                 operator(Function::Cast(self.declared_type()?), vec![left], place)?
             } else if floor < Level::Is && self.take("is") {
                 self.is_test(left, place)?
+            } else if floor < Level::Is
+                && let Some(is_negated) = self.choose(&[("isnull", false), ("notnull", true)])
+            {
+                negated_if(is_negated, operator(Function::IsNull, vec![left], place)?, place)?
             } else if floor < Level::Membership && MEMBERSHIPS.iter().any(|phrase| self.sees(phrase)) {
                 negated_if(self.take("not"), self.membership(left, place)?, place)?
             } else {
-                (self.depth, self.height) = (self.depth - 1, self.height.max(left.height));
-                return Ok(left);
+                break;
             };
         }
+        self.depth -= 1;
+        self.height = self.height.max(left.height);
+        Ok(left)
     }
 
     fn binary(&mut self, left: Expr, function: Function, level: Level) -> Result<Expr> {
@@ -143,6 +130,7 @@ impl Parser<'_> {
         if self.take("null") {
             return negated_if(is_negated, operator(Function::IsNull, vec![left], place)?, place);
         }
+        self.refuse("IS", "unknown, json, document, normalized, nfc, nfd, nfkc, nfkd")?;
         let (right, is_negated) = match self.choose(&[("true", true), ("false", false)]) {
             Some(truth) => (literal(Value::Boolean(truth), place), !is_negated),
             None if self.take("distinct from") => (self.above(Level::Is)?, is_negated),
@@ -152,10 +140,13 @@ impl Parser<'_> {
     }
 
     fn membership(&mut self, left: Expr, place: Place) -> Result<Expr> {
-        if self.take("like") {
-            return operator(Function::Like, vec![left, self.operand()?], place);
+        if let Some(function) = self.choose(&[("like", Function::Like), ("ilike", Function::ILike)]) {
+            return operator(function, vec![left, self.operand()?], place);
         }
         if self.take("between") {
+            if !self.sees_from(self.next + 1, "and") {
+                self.refuse("BETWEEN", "symmetric, asymmetric")?;
+            }
             let low = self.operand()?;
             self.expect("and")?;
             return operator(Function::Between, vec![left, low, self.operand()?], place);
@@ -196,7 +187,11 @@ impl Parser<'_> {
         } else if self.sees_subquery() {
             node(ExprKind::Scalar(Box::new(self.parenthesised(Self::query)?)), place)
         } else if self.sees("(") {
-            self.parenthesised(Self::expression)
+            let mut items = self.parenthesised(|parser| parser.list(Self::expression))?;
+            if items.len() > 1 || self.sees(".") {
+                return Err(unsupported("a row as a value").at(place));
+            }
+            Ok(items.remove(0))
         } else {
             self.primary(place)
         }
@@ -204,7 +199,7 @@ impl Parser<'_> {
 
     fn number(&mut self, digits: &str, place: Place) -> Result<Expr> {
         self.next += 1;
-        let of = if digits.contains(['.', 'e', 'E']) { Type::Real } else { Type::Integer };
+        let of = if digits.parse::<i64>().is_ok() { Type::Integer } else { Type::Numeric };
         Ok(literal(Value::from(digits).cast(of).map_err(|error| error.at(place))?, place))
     }
 
@@ -212,13 +207,21 @@ impl Parser<'_> {
         let kind = match self.peek() {
             &Token::Number(digits) => return self.number(digits, place),
             Token::Text(text) => ExprKind::Literal(text.as_str().into()),
+            // Its type is `char`, whose trailing spaces mean nothing.
+            Token::National(text) => {
+                let text = literal(text.trim_end_matches(' ').into(), place);
+                ExprKind::Operator(Function::Cast(Type::Text.into()), vec![text])
+            }
+            Token::YearFirst(text) => {
+                ExprKind::Operator(Function::YearFirst, vec![literal(text.as_str().into(), place)])
+            }
             Token::Parameter(number) => ExprKind::Parameter(*number),
             _ if self.sees("null") => ExprKind::Literal(Value::Null),
             _ if self.sees("true") || self.sees("false") => {
                 ExprKind::Literal(Value::Boolean(self.sees("true")))
             }
             _ if self.sees("default") => ExprKind::Default,
-            _ if self.sees("current_timestamp") => {
+            _ if self.sees("current_timestamp") && !self.sees("current_timestamp (") => {
                 ExprKind::Call { name: "now".to_owned(), is_distinct: false, arguments: Vec::new() }
             }
             _ => return node(self.compound(place)?, place),
@@ -243,38 +246,59 @@ impl Parser<'_> {
             self.next += 1;
             return Ok(ExprKind::Exists(Box::new(self.parenthesised(Self::query)?)));
         }
-        if matches!(self.peek_at(1), Token::Text(_)) && self.sees_name() {
-            let declared = self.declared_type()?;
-            return Ok(ExprKind::Operator(Function::Cast(declared), vec![self.primary(self.place())?]));
+        if let Some(literal) = self.typed_literal()? {
+            return Ok(literal);
+        }
+        if self.sees_from(self.next + 1, "(") {
+            self.refuse("", "all, any, some, array, row, rollup, cube")?;
+            if self.sees("left") || self.sees("right") {
+                return Err(missing::FUNCTIONS.error(&self.label()?));
+            }
         }
         if !self.sees_name() {
             return Err(self.expected("an expression"));
         }
-        let name = self.name()?.text;
-        if self.sees("(") {
-            self.call(name, place)
-        } else if self.take(".") {
-            Ok(ExprKind::Column { table: Some(name), name: self.label()?.text })
-        } else {
-            Ok(ExprKind::Column { table: None, name })
+        self.column_or_call()
+    }
+
+    /// A string after the name of its type, as in `date '2024-01-31'`. A column or a function may have that name too.
+    fn typed_literal(&mut self) -> Result<Option<ExprKind>> {
+        let is_certain = match self.peek_at(1) {
+            Token::Text(_) => self.sees_name(),
+            _ => self.sees("time with") || self.sees("time without time"),
+        };
+        if !is_certain && !self.sees_type() {
+            return Ok(None);
+        }
+        let start = self.next;
+        match (self.declared_type(), self.peek()) {
+            (Ok(declared), Token::Text(_) | Token::YearFirst(_)) => {
+                Ok(Some(ExprKind::Operator(Function::Cast(declared), vec![self.primary(self.place())?])))
+            }
+            (Err(error), _) if is_certain => Err(error),
+            _ => {
+                self.next = start;
+                Ok(None)
+            }
         }
     }
 
-    fn call(&mut self, name: String, place: Place) -> Result<ExprKind> {
-        let (mut is_distinct, mut arguments) = (false, Vec::new());
-        if name == "count" && self.take("( * )") {
-            arguments.push(literal(Value::Boolean(true), place));
-        } else if !self.take("( )") {
-            arguments = self.parenthesised(|parser| {
-                is_distinct = parser.choose(&[("distinct", true), ("all", false)]).unwrap_or(false);
-                parser.list(Self::expression)
-            })?;
+    fn column_or_call(&mut self) -> Result<ExprKind> {
+        // A schema may stand before a table's column, or before a function.
+        if self.sees_from(self.next + 3, ".") {
+            self.skip_any(&["public .", "information_schema ."]);
+        } else if self.sees_from(self.next + 3, "(") {
+            self.skip_any(&["public .", "pg_catalog ."]);
         }
-        // Neither word is reserved, so it would pass for the name of the result.
-        if self.sees("over (") || self.sees("filter (") {
-            return Err(self.expected("no window and no filter"));
+        let name = self.name()?;
+        if self.sees("(") {
+            self.call(name)
+        } else if self.take(".") {
+            self.refuse_as("a row as a value", "*")?;
+            Ok(ExprKind::Column { table: Some(name.text), name: self.label()?.text })
+        } else {
+            Ok(ExprKind::Column { table: None, name: name.text })
         }
-        Ok(ExprKind::Call { name, is_distinct, arguments })
     }
 
     fn case(&mut self, place: Place) -> Result<ExprKind> {
@@ -289,29 +313,5 @@ impl Parser<'_> {
         arguments.push(self.after("else", Self::expression)?.unwrap_or(literal(Value::Null, place)));
         self.expect("end")?;
         Ok(ExprKind::Operator(Function::Case, arguments))
-    }
-
-    pub(super) fn declared_type(&mut self) -> Result<DeclaredType> {
-        let is_padded = self.sees("char") || (self.sees("character") && !self.sees("character varying"));
-        let Some(base) = self.choose(&TYPES) else {
-            let name = self.name()?;
-            return Err(unsupported(format_args!("the type {}", name.text)).at(name.place));
-        };
-        let mut length = is_padded.then_some(1);
-        if base == Type::Text && self.take("(") {
-            length = if let Token::Number(digits) = self.peek() {
-                digits.parse().ok().filter(|length| *length > 0)
-            } else {
-                None
-            };
-            if length.is_none() {
-                return Err(SqlState::InvalidParameterValue
-                    .error("a length must be a positive integer")
-                    .at(self.place()));
-            }
-            self.next += 1;
-            self.expect(")")?;
-        }
-        Ok(DeclaredType { base, length, is_padded })
     }
 }

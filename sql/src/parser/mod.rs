@@ -1,14 +1,21 @@
 //! Stage 1: text to a syntax tree, by recursive descent. This file has the steps that all rules share.
 
 pub(crate) mod ast;
+mod call;
+mod control;
 mod expression;
+pub(crate) mod missing;
 mod query;
 mod schema;
 mod script;
 mod statement;
+mod table;
 mod token;
+mod types;
+pub(crate) mod upgrade;
 
 use self::ast::{Expr, Name, Query, Statement};
+pub(crate) use self::control::ISOLATION_LEVELS;
 pub use self::script::Script;
 use self::token::{Token, Tokenizer};
 use crate::error::{Error, Place, Result, SqlState, unsupported};
@@ -77,49 +84,24 @@ const RESERVED: [&str; 59] = [
     "with",
 ];
 
-/// Where no rule accepts one of these words, the statement uses a feature that this database lacks.
-const UNSUPPORTED: [&str; 35] = [
-    "any",
-    "call",
-    "check",
-    "collate",
-    "database",
-    "declare",
-    "escape",
-    "explain",
-    "extension",
-    "fetch",
-    "filter",
-    "for",
-    "foreign",
-    "full",
-    "function",
-    "grant",
-    "ilike",
-    "listen",
-    "lock",
-    "materialized",
-    "natural",
-    "over",
-    "prepare",
-    "references",
-    "reindex",
-    "release",
-    "revoke",
-    "savepoint",
-    "schema",
-    "sequence",
-    "show",
-    "temp",
-    "temporary",
-    "trigger",
-    "with",
-];
-
 /// A tree, and the tables and views that it reads or writes. The catalogue loads those before the tree is bound.
 pub(crate) struct Parsed<T> {
     pub(crate) tree: T,
-    pub(crate) relations: Vec<String>,
+    pub(crate) relations: Relations,
+}
+
+/// Some descriptors of the catalogue.
+#[derive(Default)]
+pub(crate) struct Relations {
+    pub(crate) names: Vec<String>,
+    /// `information_schema` needs all that exist.
+    pub(crate) includes_all: bool,
+}
+
+impl Relations {
+    pub(crate) fn named(name: &str) -> Self {
+        Self { names: vec![name.to_owned()], includes_all: false }
+    }
 }
 
 /// Parses one statement, with or without its semicolon.
@@ -138,7 +120,7 @@ pub(crate) fn stored_query(text: &str, place: Place) -> Result<Parsed<Query>> {
     parse(text, Some(place), Parser::query)
 }
 
-/// Parses the text of a column's default, in the same way.
+/// Parses the text of a default or a check, in the same way.
 pub(crate) fn stored_expression(text: &str, place: Place) -> Result<Expr> {
     Ok(parse(text, Some(place), Parser::expression)?.tree)
 }
@@ -158,7 +140,7 @@ fn parse<'a, T>(
         let (token, own) = tokenizer.next()?;
         tokens.push((token, place.unwrap_or(own)));
     }
-    let mut parser = Parser { text, tokens, next: 0, depth: 0, height: 0, relations: Vec::new() };
+    let mut parser = Parser { text, tokens, next: 0, depth: 0, height: 0, relations: Relations::default() };
     let tree = rule(&mut parser)?;
     if *parser.peek() != Token::End {
         return Err(parser.expected("the end of the statement"));
@@ -179,7 +161,7 @@ struct Parser<'a> {
     depth: usize,
     /// The height of the tallest expression in the current query.
     height: usize,
-    relations: Vec<String>,
+    relations: Relations,
 }
 
 fn is_among(word: &str, words: &[&str]) -> bool {
@@ -201,8 +183,12 @@ impl<'a> Parser<'a> {
 
     /// Whether the next tokens are these keywords and symbols, which spaces separate.
     fn sees(&self, phrase: &str) -> bool {
-        phrase.split(' ').enumerate().all(|(ahead, wanted)| match self.peek_at(ahead) {
-            Token::Word(text) | Token::Symbol(text) => text.eq_ignore_ascii_case(wanted),
+        self.sees_from(self.next, phrase)
+    }
+
+    fn sees_from(&self, start: usize, phrase: &str) -> bool {
+        phrase.split(' ').zip(start..).all(|(wanted, at)| match self.tokens.get(at) {
+            Some((Token::Word(text) | Token::Symbol(text), _)) => text.eq_ignore_ascii_case(wanted),
             _ => false,
         })
     }
@@ -229,15 +215,17 @@ impl<'a> Parser<'a> {
     }
 
     fn expected(&self, wanted: &str) -> Error {
+        if let Some(error) = self.missing_clause() {
+            return error;
+        }
         let found = match self.peek() {
-            Token::Word(word) if is_among(word, &UNSUPPORTED) => {
-                return unsupported(word.to_uppercase()).at(self.place());
-            }
             Token::End => "the end".to_owned(),
-            Token::Text(_) => "a string".to_owned(),
+            Token::Text(_) | Token::National(_) | Token::YearFirst(_) => "a string".to_owned(),
             Token::Parameter(_) => "a parameter".to_owned(),
             Token::Quoted(name) => format!("\"{name}\""),
-            Token::Word(text) | Token::Number(text) | Token::Symbol(text) => format!("\"{text:.63}\""),
+            Token::Word(text) | Token::Number(text) | Token::Symbol(text) | Token::Operator(text) => {
+                format!("\"{text:.63}\"")
+            }
         };
         SqlState::SyntaxError.error(format_args!("expected {wanted}, but found {found}")).at(self.place())
     }
@@ -305,8 +293,27 @@ impl<'a> Parser<'a> {
         if self.sees(".") {
             return Err(unsupported(format_args!("the schema \"{}\"", name.text)).at(name.place));
         }
-        self.relations.push(name.text.clone());
+        self.relations.names.push(name.text.clone());
         Ok(name)
+    }
+
+    /// A table after an optional `ONLY`. No table inherits from another, so that word changes nothing.
+    fn table_name(&mut self) -> Result<Name> {
+        let start = self.next;
+        // A table may have that name too.
+        if self.take("only") && (!self.sees_name() || self.sees("set") || self.sees("add")) {
+            self.next = start;
+        }
+        self.relation()
+    }
+
+    /// A whole number with an optional sign.
+    fn integer(&mut self) -> Result<i64> {
+        let sign = self.choose(&[("-", -1), ("+", 1)]).unwrap_or(1);
+        let number = if let Token::Number(digits) = self.peek() { digits.parse::<i64>().ok() } else { None };
+        let number = number.ok_or_else(|| self.expected("an integer"))?;
+        self.next += 1;
+        Ok(sign * number)
     }
 
     /// Names in parentheses, or none.

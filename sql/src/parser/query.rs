@@ -1,11 +1,16 @@
-//! `SELECT`, `VALUES` and the set operations.
+//! `SELECT`, `VALUES`, `WITH` and the set operations.
+
+use std::rc::Rc;
 
 use super::Parser;
 use super::ast::{
-    Alias, JoinKind, Name, OrderItem, Query, QueryBody, Select, SelectItem, SetOperator, Source,
+    Alias, Expr, JoinKind, Name, NamedQuery, OrderItem, Query, QueryBody, Schema, Select, SelectItem,
+    SetOperator, Source,
 };
 use super::token::Token;
-use crate::error::{Place, Result, SqlState, unsupported};
+use crate::error::{Place, Result, unsupported};
+
+const QUERY_STARTS: [&str; 4] = ["select", "values", "with", "table"];
 
 const JOINS: [(&str, JoinKind); 6] = [
     ("join", JoinKind::Inner),
@@ -18,7 +23,7 @@ const JOINS: [(&str, JoinKind); 6] = [
 
 impl Query {
     pub(super) fn of(body: QueryBody, place: Place) -> Self {
-        Self { body, order: Vec::new(), limit: None, offset: None, place, height: 0 }
+        Self { with: Vec::new(), body, order: Vec::new(), limit: None, offset: None, place, height: 0 }
     }
 }
 
@@ -36,13 +41,13 @@ impl Parser<'_> {
     /// Whether the next parenthesis holds a query. In `((SELECT 1) + 1)` only the inner one does.
     pub(super) fn sees_subquery(&self) -> bool {
         let is_word = |ahead, words: &[&str]| matches!(self.peek_at(ahead), Token::Word(word) if super::is_among(word, words));
-        if !self.sees("(") || is_word(1, &["select", "values"]) {
+        if !self.sees("(") || is_word(1, &QUERY_STARTS) {
             return self.sees("(");
         }
         let opened = (0..=crate::limits::DEPTH_MAX)
             .take_while(|ahead| *self.peek_at(*ahead) == Token::Symbol("("))
             .count();
-        if !is_word(opened, &["select", "values"]) {
+        if !is_word(opened, &QUERY_STARTS) {
             return false;
         }
         // The token after the second parenthesis decides.
@@ -59,13 +64,33 @@ impl Parser<'_> {
         is_word(ahead, &["union", "intersect", "except", "order", "limit", "offset"])
     }
 
+    /// The items of `WITH`, if that word is next.
+    pub(super) fn with_clause(&mut self) -> Result<Vec<Rc<NamedQuery>>> {
+        self.refuse("", "with recursive")?;
+        Ok(self.after("with", |parser| parser.list(Self::named_query))?.unwrap_or_default())
+    }
+
+    fn named_query(&mut self) -> Result<Rc<NamedQuery>> {
+        let alias = Alias { name: self.name()?, columns: self.optional_names()? };
+        self.expect("as")?;
+        // A query has the same rows each time, so this hint changes no result.
+        self.skip_any(&["materialized", "not materialized"]);
+        self.refuse_as("a write within WITH", "( insert, ( update, ( delete, ( merge")?;
+        self.descend()?;
+        let query = self.parenthesised(Self::query)?;
+        self.depth -= 1;
+        Ok(Rc::new(NamedQuery { alias, query }))
+    }
+
     pub(super) fn query(&mut self) -> Result<Query> {
         let (depth, outer_height) = (self.depth, std::mem::take(&mut self.height));
+        let with = self.with_clause()?;
         let mut query = self
             .set_operations(&[("union", SetOperator::Union), ("except", SetOperator::Except)], |parser| {
                 parser.set_operations(&[("intersect", SetOperator::Intersect)], Self::simple_query)
             })?;
         self.depth = depth;
+        query.with = with;
         query.order = self.after("order by", |parser| parser.list(Self::order_item))?.unwrap_or_default();
         query.offset = self.after("offset", Self::expression)?;
         if !self.take("limit all") {
@@ -73,6 +98,9 @@ impl Parser<'_> {
         }
         if query.offset.is_none() {
             query.offset = self.after("offset", Self::expression)?;
+        }
+        if query.offset.is_some() {
+            self.refuse("OFFSET …", "rows, row")?;
         }
         query.height = self.height;
         self.height = self.height.max(outer_height);
@@ -111,16 +139,19 @@ impl Parser<'_> {
     }
 
     fn select(&mut self) -> Result<Box<Select>> {
+        self.refuse("", "table")?;
         self.expect("select")?;
-        if self.sees("distinct on") {
-            return Err(unsupported("DISTINCT ON").at(self.place()));
-        }
+        self.refuse("", "distinct on")?;
+        self.refuse_as("a query without columns", "from, where, union, intersect, except")?;
+        let is_distinct = self.choose(&[("distinct", true), ("all", false)]).unwrap_or(false);
+        let items = self.list(Self::select_item)?;
+        self.refuse("SELECT", "into")?;
         Ok(Box::new(Select {
-            is_distinct: self.choose(&[("distinct", true), ("all", false)]).unwrap_or(false),
-            items: self.list(Self::select_item)?,
+            is_distinct,
+            items,
             from: self.after("from", Self::sources)?,
             filter: self.after("where", Self::expression)?,
-            groups: self.after("group by", |parser| parser.list(Self::expression))?.unwrap_or_default(),
+            groups: self.after("group by", |parser| parser.list(Self::group_key))?.unwrap_or_default(),
             having: self.after("having", Self::expression)?,
         }))
     }
@@ -138,8 +169,14 @@ impl Parser<'_> {
         Ok(SelectItem::Expr { expr: self.expression()?, alias: self.alias_name()? })
     }
 
+    fn group_key(&mut self) -> Result<Expr> {
+        self.refuse_as("a grouping set", "( ), distinct, all")?;
+        self.expression()
+    }
+
     fn order_item(&mut self) -> Result<OrderItem> {
         let expr = self.expression()?;
+        self.refuse("ORDER BY …", "using")?;
         let is_descending = self.choose(&[("desc", true), ("asc", false)]).unwrap_or(false);
         // `NULL` is the largest value, as in PostgreSQL.
         let has_nulls_first =
@@ -170,7 +207,10 @@ impl Parser<'_> {
             let on = self.after("on", Self::expression)?;
             let using = if on.is_none() && self.take("using") { self.optional_names()? } else { Vec::new() };
             if on.is_none() && using.is_empty() {
-                return Err(SqlState::SyntaxError.error("the join needs ON or USING").at(self.place()));
+                return Err(self.expected("ON or USING"));
+            }
+            if !using.is_empty() {
+                self.refuse_as("an alias of a join", "as")?;
             }
             left = Source::Join { kind, left: Box::new(left), right, on, using };
         }
@@ -182,14 +222,29 @@ impl Parser<'_> {
         if self.sees_subquery() {
             Ok(Source::Subquery { query: Box::new(self.parenthesised(Self::query)?), alias: self.alias()? })
         } else if self.sees("(") {
-            self.parenthesised(Self::joined_sources)
-        } else {
-            let name = self.relation()?;
-            if self.sees("(") {
-                return Err(unsupported("a function in FROM").at(name.place));
+            let joined = self.parenthesised(Self::joined_sources)?;
+            match self.alias_name()? {
+                Some(alias) => Err(unsupported("an alias of a join").at(alias.place)),
+                None => Ok(joined),
             }
-            Ok(Source::Relation { name, alias: self.alias()? })
+        } else {
+            self.named_source()
         }
+    }
+
+    fn named_source(&mut self) -> Result<Source> {
+        self.refuse("", "lateral (, rows from")?;
+        if self.sees("lateral") && self.sees_from(self.next + 2, "(") {
+            return Err(unsupported("LATERAL").at(self.place()));
+        }
+        let schema =
+            self.choose(&[("public .", Schema::Public), ("information_schema .", Schema::Information)]);
+        self.relations.includes_all |= schema == Some(Schema::Information);
+        let name = self.table_name()?;
+        if self.sees("(") {
+            return Err(unsupported("a function in FROM").at(name.place));
+        }
+        Ok(Source::Relation { schema, name, alias: self.alias()? })
     }
 
     fn alias(&mut self) -> Result<Option<Alias>> {

@@ -22,7 +22,7 @@ impl Script {
         self.text.drain(..self.start);
         self.scanned -= std::mem::take(&mut self.start);
         self.text.extend([line, "\n"]);
-        self.is_stuck &= !line.contains(['\'', '"', '/']);
+        self.is_stuck &= !line.contains(['\'', '"', '/', '$']);
     }
 
     /// Takes the next complete statement, with the blanks and comments before it.
@@ -62,6 +62,11 @@ impl Script {
         let first =
             std::iter::repeat_with(|| tokens.next()).find(|it| !matches!(it, Ok((Token::Symbol(";"), _))));
         !matches!(first, Some(Ok((Token::End, _))))
+    }
+
+    /// Whether the next line would continue no statement, quote or comment. [`Script::next_statement`] must have taken all.
+    pub fn is_between_statements(&self) -> bool {
+        !self.has_begun && !self.is_stuck
     }
 
     /// The text after the last complete statement.

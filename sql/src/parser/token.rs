@@ -2,6 +2,7 @@
 
 use crate::error::{Error, Place, Result, SqlState, unsupported};
 use crate::limits::NAME_BYTES_MAX;
+use crate::value::{has_other_notation, other_notation};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Token<'a> {
@@ -10,16 +11,27 @@ pub(super) enum Token<'a> {
     /// A name in double quotes.
     Quoted(String),
     Text(String),
+    /// `N'…'`
+    National(String),
+    /// `Y'…'`, which only `upgrade.rs` writes.
+    YearFirst(String),
     Number(&'a str),
     /// `$1`
     Parameter(usize),
     Symbol(&'static str),
+    /// An operator that this database lacks.
+    Operator(&'a str),
     End,
 }
 
 /// Longer symbols stand before their prefixes.
-const SYMBOLS: [&str; 19] =
-    ["<>", "<=", ">=", "!=", "||", "::", "(", ")", ",", ";", ".", "+", "-", "*", "/", "%", "=", "<", ">"];
+const SYMBOLS: [&str; 22] = [
+    "<>", "<=", ">=", "!=", "||", "::", "(", ")", ",", ";", ".", "+", "-", "*", "/", "%", "=", "<", ">", "[",
+    "]", ":",
+];
+/// The starts of PostgreSQL's other operators.
+const OTHER_OPERATORS: [&str; 17] =
+    ["~", "!~", "@", "#", "^", "&", "?", "->", "-|", "<<", ">>", "<@", "<->", "=>", "||/", "|/", "|"];
 
 pub(super) struct Tokenizer<'a> {
     text: &'a str,
@@ -101,18 +113,59 @@ impl<'a> Tokenizer<'a> {
             '$' if is_digit_next => {
                 Ok(Token::Parameter(self.take_while(is_in_word)[1..].parse().unwrap_or(0)))
             }
-            _ if first.is_alphabetic() || first == '_' => {
-                let word = self.take_while(is_in_word);
-                if word.len() == 1 && "bBeExX".contains(word) && self.rest().starts_with('\'') {
-                    return Err(unsupported(format_args!("a string with the prefix {word}")));
-                }
-                check_name(word).map(|()| Token::Word(word))
+            '$' => self.dollar_quoted().map(Token::Text),
+            '\\' => {
+                let command = self.take_while(|c| !c.is_whitespace() && c != ';');
+                Err(unsupported(format_args!("psql's command {command:.20}")))
             }
-            _ => SYMBOLS.into_iter().find(|symbol| self.take(symbol)).map(Token::Symbol).ok_or_else(|| {
+            _ if first.is_alphabetic() || first == '_' => self.word(),
+            _ => self.symbol().ok_or_else(|| {
                 self.offset += first.len_utf8();
                 SqlState::SyntaxError.error(format_args!("unexpected character {first:?}"))
             }),
         }
+    }
+
+    fn word(&mut self) -> Result<Token<'a>> {
+        let word = self.take_while(is_in_word);
+        let is_prefix = self.rest().starts_with('\'');
+        match word {
+            "n" | "N" if is_prefix => self.quoted("'").map(Token::National),
+            "Y" if is_prefix => self.quoted("'").map(Token::YearFirst),
+            "b" | "B" | "e" | "E" | "x" | "X" if is_prefix => {
+                Err(unsupported(format_args!("a string with the prefix {word}")))
+            }
+            _ => check_name(word).map(|()| Token::Word(word)),
+        }
+    }
+
+    /// The longest match wins.
+    fn symbol(&mut self) -> Option<Token<'a>> {
+        let rest = self.rest();
+        let symbol = SYMBOLS.into_iter().find(|symbol| rest.starts_with(symbol));
+        let is_longer = |other: &&str| other.len() > symbol.map_or(0, str::len) && rest.starts_with(other);
+        if OTHER_OPERATORS.iter().any(is_longer) && !rest.starts_with("||/*") {
+            return Some(Token::Operator(self.take_while(|c| "+-*/<>=~!@#%^&|?".contains(c))));
+        }
+        self.offset += symbol?.len();
+        symbol.map(Token::Symbol)
+    }
+
+    /// `$tag$…$tag$`. The body of a function has this form, and its semicolons must end no statement.
+    fn dollar_quoted(&mut self) -> Result<String> {
+        let start = self.offset;
+        self.take("$");
+        self.take_while(|c| c.is_alphanumeric() || c == '_');
+        if !self.take("$") {
+            return Err(SqlState::SyntaxError.error("unexpected character '$'"));
+        }
+        let quote = &self.text[start..self.offset];
+        let Some((text, _)) = self.rest().split_once(quote) else {
+            self.offset = self.text.len();
+            return Err(unclosed("quote"));
+        };
+        self.offset += text.len() + quote.len();
+        Ok(text.to_owned())
     }
 
     /// Within quotes, a doubled quote stands for one.
@@ -141,6 +194,7 @@ impl<'a> Tokenizer<'a> {
         let number = &self.text[start..self.offset];
         match number.parse::<f64>() {
             Ok(_) => Ok(Token::Number(number)),
+            Err(_) if has_other_notation(number) => Err(other_notation()),
             Err(_) => Err(SqlState::SyntaxError.error(format_args!("\"{number:.40}\" is no number"))),
         }
     }

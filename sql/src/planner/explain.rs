@@ -53,7 +53,9 @@ impl Display for Direction {
 impl Display for Expr {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Constant(value @ (Value::Text(_) | Value::Timestamp(_))) => {
+            Self::Constant(
+                value @ (Value::Text(_) | Value::Date(_) | Value::Timestamp(_) | Value::Timestamptz(_)),
+            ) => {
                 write!(f, "'{}'", value.to_string().replace('\'', "''"))
             }
             Self::Constant(Value::Boolean(truth)) => truth.fmt(f),

@@ -2,7 +2,7 @@
 
 use crate::binder::tree::{Expr, Scan};
 use crate::store::ColumnTest;
-use crate::value::Function;
+use crate::value::{Function, Value};
 
 /// These limits keep the requests small.
 const TESTS_MAX: usize = 16;
@@ -29,6 +29,10 @@ fn column_test(condition: &Expr, scan: &Scan) -> Option<ColumnTest> {
         [Expr::Constant(constant), Expr::Register(register)] => (register, comparison.mirrored(), constant),
         _ => return None,
     };
+    // A region would compare the digits as text.
+    if let Value::Numeric(_) = constant {
+        return None;
+    }
     let column = scan.columns.iter().position(|column| column == register)?;
     (constant.footprint() <= CONSTANT_BYTES_MAX).then(|| ColumnTest {
         column,

@@ -1,12 +1,15 @@
 //! An audit of the stored tables, for tests. It reads keys and values, so it needs no query to notice a fault.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 
 use contract::Bytes;
 
-use super::catalog::{IndexKind, decode};
-use super::keys::{self, RowReader};
-use super::{Index, IndexState, Relation, Table};
+use super::descriptor::IndexKind;
+use super::format::decode;
+use super::keys;
+use super::references::key_of;
+use super::{Index, IndexState, Reference, Relation, Table};
 use crate::error::{Error, Result, SqlState};
 use crate::value::Value;
 
@@ -43,7 +46,9 @@ pub fn audit_tables(pairs: &BTreeMap<Bytes, Bytes>) -> Result<(), Error> {
         owned.insert(keys::entries(keys::index_of_garbage(mark)?));
     }
     for table in relations.values().filter_map(table_of) {
-        check_table(table, pairs)?;
+        let rows = check_table(table, pairs)?;
+        check_parents(table, &rows, &relations, pairs)?;
+        owned.extend(table.columns.iter().filter_map(|column| Some(keys::entries(column.sequence?.id))));
         for index in &table.indexes {
             if !owned.insert(keys::entries(index.id)) {
                 return Err(breach(format!(
@@ -66,7 +71,7 @@ pub fn is_key_of_number(key: &[u8], number: i64) -> bool {
     keys::index_prefix(key).is_some() && key.ends_with(&end)
 }
 
-fn table_of(relation: &Relation) -> Option<&Table> {
+fn table_of(relation: &Relation) -> Option<&Rc<Table>> {
     if let Relation::Table(table) = relation { Some(table) } else { None }
 }
 
@@ -89,10 +94,35 @@ fn check_names(relations: &BTreeMap<String, Relation>) -> Result<()> {
     }
 }
 
-fn check_table(table: &Table, pairs: &Pairs) -> Result<()> {
+fn check_parents(
+    table: &Rc<Table>,
+    rows: &[Vec<Value>],
+    relations: &BTreeMap<String, Relation>,
+    pairs: &Pairs,
+) -> Result<()> {
+    for key in &table.foreign_keys {
+        let parent =
+            relations.get(&key.parent).and_then(table_of).filter(|it| it.children.contains(&table.name));
+        let parent = parent.ok_or_else(|| {
+            breach(format!("\"{}\" does not know the foreign key \"{}\"", key.parent, key.name))
+        })?;
+        let reference = Reference::new(table, key, parent)?;
+        let is_orphan = |row: &&Vec<Value>| {
+            key_of(row, &key.columns)
+                .is_some_and(|values| !pairs.contains_key(&reference.parent_entry(&values)))
+        };
+        if let Some(orphan) = rows.iter().find(is_orphan) {
+            return Err(reference.violation(orphan));
+        }
+    }
+    Ok(())
+}
+
+/// Returns the rows.
+fn check_table(table: &Table, pairs: &Pairs) -> Result<Vec<Vec<Value>>> {
     let mut rows = Vec::new();
     for (key, value) in with_prefix(pairs, &keys::entries(table.indexes[0].id)) {
-        let row = RowReader(value).values(table.columns.len())?;
+        let row = table.decode_row(value)?;
         table.check_required(&row)?;
         if table.row_key(&table.locator(&row)) != *key {
             return Err(breach(format!(
@@ -103,7 +133,8 @@ fn check_table(table: &Table, pairs: &Pairs) -> Result<()> {
         }
         rows.push(row);
     }
-    table.indexes[1..].iter().try_for_each(|index| check_index(table, index, &rows, pairs))
+    table.indexes[1..].iter().try_for_each(|index| check_index(table, index, &rows, pairs))?;
+    Ok(rows)
 }
 
 /// No index may have an entry without its row. A public one also has an entry for each row (F1, §3.1).

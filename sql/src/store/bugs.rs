@@ -27,3 +27,9 @@ pub(super) async fn overlooks_duplicate(store: &Store, key: &Bytes) -> Result<bo
     }
     Ok(store.database.begin(store.until).await?.peek(key).await?.is_none())
 }
+
+/// [`Bug::ParentNotWatched`]: a new child looks for its parent only in the snapshot. So it commits although another
+/// transaction has deleted the parent since.
+pub(super) fn trusts_parent(store: &Store) -> bool {
+    store.database.bugs().has(Bug::ParentNotWatched)
+}

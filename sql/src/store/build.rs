@@ -11,14 +11,14 @@
 
 use std::time::Duration;
 
-use contract::Bytes;
 use transaction::{Database, Isolation, Order, Span};
 
 use super::catalog::Tolerance;
-use super::keys::{self, RowReader};
+use super::keys;
 use super::{Index, IndexState, Store, Table};
 use crate::error::{Result, SqlState};
-use crate::parser::ast::{IndexDefinition, Name, RelationKind};
+use crate::parser::Relations;
+use crate::parser::ast::{IndexDefinition, Name};
 
 /// A step gives up after this many conflicts.
 const ATTEMPTS: u32 = 50;
@@ -27,7 +27,7 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// Runs `step` in a transaction, and again after a conflict. It gets the number of earlier attempts.
 ///
 /// Snapshot isolation is enough: each step writes the keys on which it must conflict.
-async fn retry<T>(
+pub(super) async fn retry<T>(
     database: &Database,
     timeout: Duration,
     step: impl AsyncFn(&mut Store, u32) -> Result<T>,
@@ -80,7 +80,7 @@ struct Build<'a> {
 impl Build<'_> {
     /// The table's current descriptor, and the position of the index in it.
     async fn find(&self, store: &mut Store) -> Result<(Table, usize)> {
-        store.load(vec![self.table.text.clone()]).await?;
+        store.load(Relations::named(&self.table.text)).await?;
         let table = Table::clone(&*store.catalog.table(self.table)?);
         match table.indexes.iter().position(|index| index.id == self.index.id) {
             Some(position) => Ok((table, position)),
@@ -92,7 +92,7 @@ impl Build<'_> {
     async fn enter(&self, state: IndexState) -> Result<Span> {
         let step = async |store: &mut Store, _| {
             let (mut table, position) = self.find(store).await?;
-            let rows = keys::with_prefix(&keys::entries(table.indexes[0].id));
+            let rows = table.indexes[0].span();
             table.indexes[position].state = state;
             store.publish(table, Tolerance::OneVersion).map(|()| rows)
         };
@@ -118,8 +118,8 @@ impl Build<'_> {
     async fn abandon(&self) -> Result<()> {
         let step = async |store: &mut Store, _| {
             self.find(store).await?;
-            store.load(vec![self.index.name.clone()]).await?;
-            store.drop(&Name { text: self.index.name.clone(), place: self.table.place }, RelationKind::Index)
+            store.load(Relations::named(&self.index.name)).await?;
+            store.drop_index(&self.table.text, &self.index.name, false).await
         };
         retry(self.database, self.timeout, step).await?;
         purge_dropped(self.database, self.timeout).await
@@ -135,13 +135,13 @@ impl Store {
         span: Span,
         rows: usize,
     ) -> Result<Option<Span>> {
-        let page = self.transaction.scan(&span, Order::Ascending, rows).await?;
-        for (_, row) in &page {
-            let row = RowReader(row).values(table.columns.len())?;
+        let mut rest = Some(span);
+        for (_, row) in self.next_page(&mut rest, rows).await?.unwrap_or_default() {
+            let row = table.decode_row(&row)?;
             table.check_required(&row)?;
             self.add_entry(table, index, &row).await?;
         }
-        Ok(page.get(rows - 1).map(|(last, _)| rest_after(span, last)))
+        Ok(rest)
     }
 }
 
@@ -155,20 +155,16 @@ pub(crate) async fn purge_dropped(database: &Database, timeout: Duration) -> Res
         let mut rest = Some(keys::with_prefix(&keys::entries(keys::index_of_garbage(&mark)?)));
         while let Some(span) = &rest {
             let step = async |store: &mut Store, _| {
-                let page = store.transaction.scan(span, Order::Ascending, batch).await?;
+                let mut rest = Some(span.clone());
+                let page = store.next_page(&mut rest, batch).await?.unwrap_or_default();
                 page.iter().try_for_each(|(key, _)| store.transaction.delete(key.clone()))?;
-                if page.len() < batch {
+                if rest.is_none() {
                     store.transaction.delete(mark.clone())?;
                 }
-                Ok(page.get(batch - 1).map(|(last, _)| rest_after(span.clone(), last)))
+                Ok(rest)
             };
             rest = retry(database, timeout, step).await?;
         }
     }
     Ok(())
-}
-
-/// The part of a span that a scan has not passed when it returns `last`.
-fn rest_after(span: Span, last: &Bytes) -> Span {
-    Span { start: [last, &[0][..]].concat().into(), ..span }
 }

@@ -94,7 +94,7 @@ pub(crate) struct ColumnTest {
 }
 
 pub(crate) struct Cursor {
-    table: Rc<Table>,
+    pub(crate) table: Rc<Table>,
     index: usize,
     order: Order,
     /// The keys still to read. The next span is the last.
@@ -124,7 +124,9 @@ impl Cursor {
         assert!(tests.is_empty() || (index == 0 && !has_points), "only a scan of rows can apply tests");
         let mut filter = RowFilter::default();
         for ColumnTest { column, comparison, constant } in tests {
-            filter.require(*column, |order| comparison.accepts(order), keys::field_of(constant));
+            keys::with_field(constant, |field| {
+                filter.require(*column, |order| comparison.accepts(order), field)
+            });
         }
         Self {
             table,

@@ -5,13 +5,14 @@ use serde::{Deserialize, Serialize};
 use transaction::{Field, Span};
 
 use crate::error::{Error, Result, SqlState};
-use crate::value::Value;
+use crate::value::{Numeric, Type, Value};
 
 // The first byte of a key.
 const RELATION: u8 = 1;
 const FENCE: u8 = 2;
 const GARBAGE: u8 = 3;
 const ENTRY: u8 = 4;
+const REMOVAL: u8 = 5;
 
 // The first byte of a value within a key.
 const NULL_FIRST: u8 = 0;
@@ -20,8 +21,8 @@ const NULL_LAST: u8 = 2;
 /// No value begins with this byte. So a key with it appended follows all keys that add further values.
 const BEYOND: u8 = 255;
 
-/// Names a table, an index or a row. No id is ever used again.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+/// Names a table, an index, a row or another part. No id is ever used again, and a later transaction has larger ones.
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd, Serialize, Deserialize)]
 pub(crate) struct Id(pub(super) u64);
 
 pub(super) fn relation(name: &str) -> Bytes {
@@ -31,6 +32,16 @@ pub(super) fn relation(name: &str) -> Bytes {
 /// The key that transactions with this version of a table watch.
 pub(super) fn fence(table: Id, version: u64) -> Bytes {
     [&[FENCE][..], &table.0.to_be_bytes(), &version.to_be_bytes()].concat().into()
+}
+
+/// The key that a transaction deletes when it takes these values out of a parent's index.
+pub(super) fn removal(index: Id, values: &[u8]) -> Bytes {
+    [&[REMOVAL][..], &index.0.to_be_bytes(), values].concat().into()
+}
+
+/// The key of a sequence. It looks like the only entry of an index, so it is purged in the same way.
+pub(super) fn counter(sequence: Id) -> Bytes {
+    entries(sequence).into()
 }
 
 /// Marks a dropped index whose entries are not yet deleted.
@@ -80,16 +91,29 @@ pub(crate) fn push(key: &mut Vec<u8>, value: &Value) {
     match value {
         Value::Null => {}
         Value::Boolean(truth) => key.push((*truth).into()),
-        Value::Integer(number) | Value::Timestamp(number) => {
-            key.extend((*number as u64 ^ SIGN).to_be_bytes())
-        }
+        Value::Integer(number)
+        | Value::Date(number)
+        | Value::Timestamp(number)
+        | Value::Timestamptz(number) => key.extend((*number as u64 ^ SIGN).to_be_bytes()),
         Value::Real(number) => {
             // Adding zero turns -0 into 0, which equals it. The bits of negative numbers sort backwards.
             let bits = (number + 0.0).to_bits();
             key.extend(if bits & SIGN == 0 { bits ^ SIGN } else { !bits }.to_be_bytes());
         }
+        Value::Numeric(number) => push_numeric(key, number),
         // UTF-8 has no byte 255, so adding 1 frees the byte 0 to end the text.
         Value::Text(text) => key.extend(text.bytes().map(|byte| byte + 1).chain([0])),
+    }
+}
+
+/// The scale is left out, so `1.0` and `1.00` have one key.
+fn push_numeric(key: &mut Vec<u8>, number: &Numeric) {
+    const WEIGHT_ZERO: u16 = 0xc000;
+    let (groups, weight) = number.groups();
+    let head = if groups.is_empty() { 0x8000 } else { WEIGHT_ZERO.wrapping_add_signed(weight) };
+    // Adding 1 frees the group 0 to end the number.
+    for word in [head].into_iter().chain(groups.iter().map(|group| group + 1)).chain([0]) {
+        key.extend(if number.is_negative() { !word } else { word }.to_be_bytes());
     }
 }
 
@@ -113,19 +137,21 @@ impl Direction {
     }
 }
 
-pub(super) fn field_of(value: &Value) -> Field<'_> {
+/// Regions know fewer types. Each value but a numeric gets a field that sorts as it does.
+pub(super) fn with_field<T>(value: &Value, take: impl FnOnce(Field<'_>) -> T) -> T {
     match value {
-        Value::Null => Field::Null,
-        Value::Boolean(truth) => Field::Boolean(*truth),
-        Value::Integer(number) => Field::Integer(*number),
-        Value::Real(number) => Field::Real(*number),
-        Value::Text(text) => Field::Text(text),
-        Value::Timestamp(micros) => Field::Timestamp(*micros),
+        Value::Null => take(Field::Null),
+        Value::Boolean(truth) => take(Field::Boolean(*truth)),
+        Value::Integer(number) | Value::Date(number) => take(Field::Integer(*number)),
+        Value::Real(number) => take(Field::Real(*number)),
+        Value::Text(text) => take(Field::Text(text)),
+        Value::Timestamp(micros) | Value::Timestamptz(micros) => take(Field::Timestamp(*micros)),
+        Value::Numeric(number) => take(Field::Text(&number.to_string())),
     }
 }
 
 pub(super) fn encode_row(row: &[Value]) -> Bytes {
-    row.iter().fold(Vec::new(), |bytes, value| field_of(value).append_to(bytes)).into()
+    row.iter().fold(Vec::new(), |bytes, value| with_field(value, |field| field.append_to(bytes))).into()
 }
 
 /// Reads the values of a row in turn.
@@ -141,20 +167,21 @@ impl<'a> RowReader<'a> {
         self.field().map(drop)
     }
 
-    pub(crate) fn value(&mut self) -> Result<Value> {
+    pub(crate) fn value(&mut self, of: Type) -> Result<Value> {
         Ok(match self.field()? {
             Field::Null => Value::Null,
             Field::Boolean(truth) => Value::Boolean(truth),
+            Field::Integer(days) if of == Type::Date => Value::Date(days),
             Field::Integer(number) => Value::Integer(number),
             Field::Real(number) => Value::Real(number),
+            Field::Text(digits) if of == Type::Numeric => {
+                Value::from(digits).cast(of).map_err(|_| corrupt("a row"))?
+            }
             Field::Text(text) => text.into(),
+            Field::Timestamp(micros) if of == Type::Timestamptz => Value::Timestamptz(micros),
             Field::Timestamp(micros) => Value::Timestamp(micros),
             _ => return Err(corrupt("a row")),
         })
-    }
-
-    pub(crate) fn values(mut self, count: usize) -> Result<Vec<Value>> {
-        (0..count).map(|_| self.value()).collect()
     }
 }
 
@@ -172,6 +199,8 @@ mod tests {
             [i64::MIN, -256, -1, 0, 1, 255, 256, i64::MAX].map(Value::Integer),
             [f64::MIN, -2.5, -1.0, -1e-300, 0.0, 1e-300, 2.5, f64::MAX].map(Value::Real),
             ["", "\0", "\0\0", "a", "a\0", "ab", "b", "\u{10ffff}"].map(Value::from),
+            ["-1e4", "-1.00001", "-1", "0.0", "1e-999", "1", "1.00001", "1e999"]
+                .map(|text| Value::from(text).cast(Type::Numeric).expect("the text is a number")),
         ];
         for (values, is_descending) in ascending.iter().flat_map(|values| [(values, false), (values, true)]) {
             // The second value must never decide over the first.

@@ -16,10 +16,17 @@ mod bugs;
 mod build;
 mod catalog;
 mod change;
+mod constraints;
 mod cursor;
+mod descriptor;
+mod drop;
+mod format;
 pub(crate) mod keys;
+mod references;
 mod rows;
+mod sequence;
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::task::Poll;
 use std::time::Duration;
@@ -29,9 +36,12 @@ use transaction::{Database, Transaction};
 
 pub use self::audit::{audit_tables, is_key_of_number};
 pub(crate) use self::build::{build_index, purge_dropped};
-pub(crate) use self::catalog::{Catalog, Column, Index, IndexState, Relation, Table};
+pub(crate) use self::catalog::Catalog;
 pub(crate) use self::cursor::{ColumnTest, Cursor, KeyRange};
+pub(crate) use self::descriptor::{Column, Index, IndexState, Relation, Sequence, Table, View};
 use self::keys::Id;
+use self::references::KeySet;
+pub(crate) use self::references::{Reference, RowChange};
 use crate::error::Result;
 
 /// One timestamp yields this many ids.
@@ -46,6 +56,10 @@ pub(crate) struct Store {
     until: Time,
     unused_ids: Range<u64>,
     has_dropped: bool,
+    /// The sequences that this transaction has created. No other one sees their counters.
+    own_sequences: Vec<Id>,
+    /// The values that [`Store::check_references`] has yet to check, by the names of a table and of its foreign key.
+    unchecked: BTreeMap<(String, String), KeySet>,
 }
 
 impl Store {
@@ -61,6 +75,8 @@ impl Store {
             until,
             unused_ids: 0..0,
             has_dropped: false,
+            own_sequences: Vec::new(),
+            unchecked: BTreeMap::new(),
         })
     }
 

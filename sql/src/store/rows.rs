@@ -1,8 +1,10 @@
 //! Writes of rows, with their index entries and constraints.
 
 use contract::Bytes;
+use transaction::{Order, Span};
 
-use super::catalog::IndexKind;
+use super::descriptor::IndexKind;
+use super::keys::RowReader;
 use super::{Index, IndexState, Store, Table, bugs, keys};
 use crate::error::{Error, Result, SqlState};
 use crate::value::Value;
@@ -16,6 +18,11 @@ pub(super) struct EntryKey {
 }
 
 impl Table {
+    pub(crate) fn decode_row(&self, bytes: &[u8]) -> Result<Vec<Value>> {
+        let mut reader = RowReader(bytes);
+        self.columns.iter().map(|column| reader.value(column.declared.base)).collect()
+    }
+
     /// The values of the first index, as the other indexes store them.
     pub(super) fn locator(&self, row: &[Value]) -> Vec<u8> {
         let mut locator = Vec::new();
@@ -60,6 +67,18 @@ impl Table {
 }
 
 impl Store {
+    /// The first `count` pairs of the rest of a span, which then moves on. `None` once there is no rest.
+    pub(super) async fn next_page(
+        &mut self,
+        rest: &mut Option<Span>,
+        count: usize,
+    ) -> Result<Option<Vec<(Bytes, Bytes)>>> {
+        let Some(span) = rest.take() else { return Ok(None) };
+        let page = self.transaction.scan(&span, Order::Ascending, count).await?;
+        *rest = page.get(count - 1).map(|(last, _)| Span { start: [last, &[0][..]].concat().into(), ..span });
+        Ok(Some(page))
+    }
+
     /// Adds a row. A row of a table without a primary key gets its id here.
     pub(crate) async fn insert(&mut self, table: &Table, mut row: Vec<Value>) -> Result<()> {
         let (first, others) = (&table.indexes[0], &table.indexes[1..]);

@@ -3,8 +3,10 @@
 use std::cmp::Ordering;
 use std::fmt::{self, Display};
 
+use bigdecimal::RoundingMode;
+
 use super::cast::{finite, out_of_range};
-use super::{DeclaredType, Type, Value, text};
+use super::{DAY_MICROS, DatePart, DeclaredType, Type, Value, text};
 use crate::error::{Error, Result, SqlState};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -58,9 +60,7 @@ impl Arithmetic {
     pub(super) fn apply(self, left: &Value, right: &Value) -> Result<Value> {
         let divides = matches!(self, Self::Divide | Self::Remainder);
         match (left, right) {
-            (_, Value::Integer(0) | Value::Real(0.0)) if divides => {
-                Err(SqlState::DivisionByZero.error("division by zero"))
-            }
+            _ if divides && is_zero(right) => Err(SqlState::DivisionByZero.error("division by zero")),
             (&Value::Integer(a), &Value::Integer(b)) => integer(match self {
                 Self::Add => a.checked_add(b),
                 Self::Subtract => a.checked_sub(b),
@@ -68,15 +68,34 @@ impl Arithmetic {
                 Self::Divide => a.checked_div(b),
                 Self::Remainder => Some(a.wrapping_rem(b)),
             }),
-            (&Value::Real(a), &Value::Real(b)) => finite(match self {
-                Self::Add => a + b,
-                Self::Subtract => a - b,
-                Self::Multiply => a * b,
-                Self::Divide => a / b,
-                Self::Remainder => a % b,
-            }),
-            _ => panic!("the binder must give {left:?} and {right:?} one numeric type"),
+            (&Value::Real(a), &Value::Real(b)) => {
+                let result = match self {
+                    Self::Add => a + b,
+                    Self::Subtract => a - b,
+                    Self::Multiply => a * b,
+                    Self::Divide => a / b,
+                    Self::Remainder => a % b,
+                };
+                let underflows =
+                    matches!(self, Self::Multiply | Self::Divide) && result == 0.0 && a != 0.0 && b != 0.0;
+                if underflows { Err(out_of_range(Type::Real)) } else { finite(result) }
+            }
+            (Value::Numeric(a), Value::Numeric(b)) => a.apply(self, b).map(Value::Numeric),
+            (Value::Date(a), Value::Date(b)) => Ok(Value::Integer(a - b)),
+            (&Value::Date(date), &Value::Integer(days)) | (&Value::Integer(days), &Value::Date(date)) => {
+                let moved =
+                    if self == Self::Add { date.saturating_add(days) } else { date.saturating_sub(days) };
+                Value::of_micros(moved.saturating_mul(DAY_MICROS), Type::Date)
+            }
+            _ => panic!("the binder must refuse {self:?} of {left:?} and {right:?}"),
         }
+    }
+}
+
+fn is_zero(value: &Value) -> bool {
+    match value {
+        Value::Numeric(number) => number.is_zero(),
+        _ => matches!(value, Value::Integer(0) | Value::Real(0.0)),
     }
 }
 
@@ -104,6 +123,8 @@ pub(crate) enum Function {
     Greatest,
     Least,
     ConcatAll,
+    /// Passes on a given value for an identity column, and fails on `NULL`. In a new row, `NULL` asks for the next id.
+    GivenId,
 
     // The rest return `NULL` if any argument is `NULL`.
     Not,
@@ -120,12 +141,16 @@ pub(crate) enum Function {
     Assign(DeclaredType),
     Concat,
     Like,
+    ILike,
     Length,
     Lower,
     Upper,
     Trim,
     Substring,
     Replace,
+    Extract(DatePart),
+    /// Passes on a string of format 1. A conversion to a timestamp reads it by the rules of that format.
+    YearFirst,
 }
 
 impl Function {
@@ -143,7 +168,7 @@ impl Function {
             Self::And | Self::Or | Self::Coalesce | Self::Case => panic!("{self} must compile to jumps"),
             Self::Compare(comparison) => comparison.test(argument(0), argument(1)).into(),
             Self::IsNull => Value::Boolean(argument(0).is_null()),
-            Self::IsDistinct => Value::Boolean(argument(0) != argument(1)),
+            Self::IsDistinct => Value::Boolean(argument(0).is_distinct_from(argument(1))),
             Self::In => any(all().skip(1).map(|item| Comparison::Equal.test(argument(0), item))).into(),
             Self::Between => {
                 let outside = [
@@ -152,9 +177,15 @@ impl Function {
                 ];
                 any(outside).map(|is_outside| !is_outside).into()
             }
-            Self::NullIf if argument(0) == argument(1) => Value::Null,
-            Self::NullIf => argument(0).clone(),
-            Self::Greatest => known().max_by(order).cloned().unwrap_or_default(),
+            Self::NullIf if !argument(0).is_distinct_from(argument(1)) => Value::Null,
+            Self::GivenId if argument(0).is_null() => {
+                return Err(
+                    SqlState::NotNullViolation.error("an id cannot be NULL; write DEFAULT to generate one")
+                );
+            }
+            Self::NullIf | Self::GivenId | Self::YearFirst => argument(0).clone(),
+            // The first of equal values wins: they may differ in their scale.
+            Self::Greatest => known().min_by(|a, b| order(b, a)).cloned().unwrap_or_default(),
             Self::Least => known().min_by(order).cloned().unwrap_or_default(),
             Self::ConcatAll => concatenate(known())?,
             _ if all().any(Value::is_null) => Value::Null,
@@ -165,7 +196,7 @@ impl Function {
     }
 
     fn apply_to_known(self, first: &Value, second: Option<&Value>, third: Option<&Value>) -> Result<Value> {
-        use Value::{Boolean, Integer, Real, Text};
+        use Value::{Boolean, Integer, Numeric, Real, Text};
         Ok(match (self, first, second, third) {
             (Self::Cast(to), ..) => first.convert(to, true)?,
             (Self::Assign(to), ..) => first.convert(to, false)?,
@@ -176,10 +207,24 @@ impl Function {
             (Self::Abs, Real(number), ..) => Real(number.abs()),
             (Self::Ceil, Real(number), ..) => Real(number.ceil()),
             (Self::Floor, Real(number), ..) => Real(number.floor()),
-            (Self::Round, Real(number), None, _) => Real(number.round()),
+            (Self::Round, Real(number), None, _) => Real(number.round_ties_even()),
             (Self::Round, Real(number), Some(Integer(digits)), _) => finite(round(*number, *digits))?,
             (Self::Sqrt, Real(number), ..) if *number < 0.0 => return Err(no_root()),
             (Self::Sqrt, Real(number), ..) => Real(number.sqrt()),
+            (Self::Abs, Numeric(number), ..) if !number.is_negative() => first.clone(),
+            (Self::Negate | Self::Abs, Numeric(number), ..) => Numeric(number.negated()),
+            (Self::Ceil, Numeric(number), ..) => Numeric(number.round(0, RoundingMode::Ceiling)?),
+            (Self::Floor, Numeric(number), ..) => Numeric(number.round(0, RoundingMode::Floor)?),
+            (Self::Round, Numeric(number), None, _) => Numeric(number.round(0, RoundingMode::HalfUp)?),
+            (Self::Round, Numeric(number), Some(Integer(places)), _) => {
+                Numeric(number.round(*places, RoundingMode::HalfUp)?)
+            }
+            (Self::Sqrt, Numeric(number), ..) if number.is_negative() => return Err(no_root()),
+            (Self::Sqrt, Numeric(number), ..) => Numeric(number.sqrt()?),
+            (Self::Extract(part), ..) => Numeric(part.of(first)?),
+            (Self::ILike, Text(text), Some(Text(pattern)), _) => {
+                Boolean(text::like(&text::folded(text), &text::folded(pattern))?)
+            }
             (Self::Like, Text(text), Some(Text(pattern)), _) => Boolean(text::like(text, pattern)?),
             (Self::Length, Text(text), ..) => Integer(text.chars().count() as i64),
             (Self::Lower, Text(text), ..) => text.to_lowercase().as_str().into(),
@@ -229,7 +274,7 @@ fn round(number: f64, places: i64) -> f64 {
 }
 
 fn no_root() -> Error {
-    SqlState::InvalidParameterValue.error("a negative number has no square root")
+    SqlState::InvalidArgumentForPowerFunction.error("a negative number has no square root")
 }
 
 impl Display for Function {
@@ -248,6 +293,7 @@ impl Display for Function {
             Self::Arithmetic(Arithmetic::Remainder) => "%",
             Self::Concat => "||",
             Self::ConcatAll => "concat",
+            Self::GivenId => "given_id",
             Self::IsNull => "is_null",
             Self::IsDistinct => "is_distinct",
             Self::Cast(to) | Self::Assign(to) => return to.base.fmt(f),

@@ -1,10 +1,12 @@
 //! Values, their types, and the functions on them. Every stage uses this module.
 
 mod aggregate;
+mod calendar;
 mod cast;
+mod date_input;
 mod function;
+mod numeric;
 mod text;
-mod timestamp;
 
 use std::cmp::Ordering;
 use std::fmt::{self, Display};
@@ -13,7 +15,10 @@ use std::rc::Rc;
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::aggregate::{Accumulator, AggregateFunction};
+pub(crate) use self::calendar::{DAY_MICROS, DatePart, MICROS_TO_2000};
+pub(crate) use self::cast::{has_other_notation, other_notation};
 pub(crate) use self::function::{Arithmetic, Comparison, Function};
+pub use self::numeric::Numeric;
 
 /// A value of SQL. It is displayed as PostgreSQL's text format has it, but `NULL` as `NULL`.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -32,6 +37,12 @@ pub enum Value {
     Text(Rc<str>),
     /// Microseconds since 1970, without a time zone.
     Timestamp(i64),
+    /// An exact decimal number. To pass one as a parameter, give its text.
+    Numeric(Numeric),
+    /// Days since 1970.
+    Date(i64),
+    /// Microseconds since 1970 in UTC.
+    Timestamptz(i64),
 }
 
 /// The type of a column.
@@ -48,21 +59,41 @@ pub enum Type {
     Text,
     /// `timestamp`
     Timestamp,
+    /// `numeric` and `decimal`
+    Numeric,
+    /// `date`
+    Date,
+    /// `timestamp with time zone`
+    Timestamptz,
 }
 
 /// A type as a table or a cast declares it.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct DeclaredType {
     pub(crate) base: Type,
-    /// The most characters of a text.
-    pub(crate) length: Option<u32>,
-    /// Whether trailing spaces mean nothing, as in `char(n)`. They are not stored.
-    pub(crate) is_padded: bool,
+    pub(crate) modifier: Modifier,
+}
+
+/// The numbers after the name of a type.
+#[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Modifier {
+    None,
+    /// The most characters of `varchar(n)`.
+    Varying(u32),
+    /// Those of `char(n)`. Its trailing spaces mean nothing, and are not stored.
+    Padded(u32),
+    /// `numeric(precision, scale)`
+    Digits {
+        precision: i16,
+        scale: i16,
+    },
+    /// The digits after the seconds of `timestamp(n)`.
+    Fraction(u8),
 }
 
 impl From<Type> for DeclaredType {
     fn from(base: Type) -> Self {
-        Self { base, length: None, is_padded: false }
+        Self { base, modifier: Modifier::None }
     }
 }
 
@@ -76,6 +107,9 @@ impl Value {
             Self::Real(_) => Type::Real,
             Self::Text(_) => Type::Text,
             Self::Timestamp(_) => Type::Timestamp,
+            Self::Numeric(_) => Type::Numeric,
+            Self::Date(_) => Type::Date,
+            Self::Timestamptz(_) => Type::Timestamptz,
         })
     }
 
@@ -86,7 +120,11 @@ impl Value {
     /// Compares two values of one type. The order is unknown if one is `NULL`.
     pub(crate) fn compare(&self, other: &Self) -> Option<Ordering> {
         match (self, other) {
-            (Self::Integer(a), Self::Integer(b)) | (Self::Timestamp(a), Self::Timestamp(b)) => Some(a.cmp(b)),
+            (Self::Integer(a), Self::Integer(b))
+            | (Self::Timestamp(a), Self::Timestamp(b))
+            | (Self::Timestamptz(a), Self::Timestamptz(b))
+            | (Self::Date(a), Self::Date(b)) => Some(a.cmp(b)),
+            (Self::Numeric(a), Self::Numeric(b)) => Some(a.compare(b)),
             (Self::Real(a), Self::Real(b)) => a.partial_cmp(b),
             (Self::Text(a), Self::Text(b)) => Some(a.cmp(b)),
             (Self::Boolean(a), Self::Boolean(b)) => Some(a.cmp(b)),
@@ -95,9 +133,19 @@ impl Value {
         }
     }
 
+    /// `IS DISTINCT FROM`
+    pub(crate) fn is_distinct_from(&self, other: &Self) -> bool {
+        self.compare(other).map_or(self.is_null() != other.is_null(), Ordering::is_ne)
+    }
+
     /// The bytes that the value takes in memory.
     pub(crate) fn footprint(&self) -> usize {
-        size_of::<Self>() + if let Self::Text(text) = self { text.len() + 16 } else { 0 }
+        let heap = match self {
+            Self::Text(text) => text.len() + 16,
+            Self::Numeric(number) => number.footprint(),
+            _ => 0,
+        };
+        size_of::<Self>() + heap
     }
 }
 
@@ -130,19 +178,31 @@ impl Display for Value {
                 write!(f, "{digits}e{:+03}", exponent.parse::<i32>().map_err(|_| fmt::Error)?)
             }
             Self::Text(text) => f.write_str(text),
-            Self::Timestamp(micros) => timestamp::write(*micros, f),
+            Self::Timestamp(micros) => calendar::write(*micros, Type::Timestamp, f),
+            Self::Timestamptz(micros) => calendar::write(*micros, Type::Timestamptz, f),
+            Self::Date(days) => calendar::write(days.saturating_mul(DAY_MICROS), Type::Date, f),
+            Self::Numeric(number) => number.fmt(f),
         }
     }
 }
 
 impl Display for Type {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
+        f.write_str(self.name())
+    }
+}
+
+impl Type {
+    pub(crate) fn name(self) -> &'static str {
+        match self {
             Self::Boolean => "boolean",
             Self::Integer => "integer",
             Self::Real => "real",
             Self::Text => "text",
             Self::Timestamp => "timestamp",
-        })
+            Self::Numeric => "numeric",
+            Self::Date => "date",
+            Self::Timestamptz => "timestamptz",
+        }
     }
 }

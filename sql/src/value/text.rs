@@ -33,6 +33,11 @@ pub(super) fn replace(text: &str, old: &str, new: &str) -> Result<Value> {
     Ok(text.replace(old, new).as_str().into())
 }
 
+/// Lowers each character by itself. So `_` still matches it, and its neighbours have no effect.
+pub(super) fn folded(text: &str) -> String {
+    text.chars().filter_map(|c| c.to_lowercase().next()).collect()
+}
+
 /// `%` matches any text, and `_` any character. A backslash makes the next character plain.
 pub(super) fn like(text: &str, pattern: &str) -> Result<bool> {
     let (mut text, mut pattern) = (text.chars(), pattern.chars());
@@ -47,6 +52,8 @@ pub(super) fn like(text: &str, pattern: &str) -> Result<bool> {
             Some('_') => text.next().is_some(),
             Some('\\') => match pattern.next() {
                 Some(plain) => text.next() == Some(plain),
+                // PostgreSQL stops at the end of the text, before it sees the mistake (`like_match.c`).
+                None if text.as_str().is_empty() => return Ok(false),
                 None => {
                     return Err(SqlState::InvalidEscapeSequence.error("the pattern ends with a backslash"));
                 }

@@ -51,6 +51,7 @@ impl CopyIn {
         if !self.line.is_empty() {
             self.add(session, b"\n").await?;
         }
+        session.end_copy().await?;
         Ok(Outcome { count: self.rows, ..Outcome::of(Command::Copy) })
     }
 
@@ -73,10 +74,7 @@ impl CopyIn {
     async fn insert(&mut self, session: &mut Session, rows: Vec<Vec<Value>>) -> Result<()> {
         if !rows.is_empty() {
             let (first, last) = (self.rows + 1, self.rows + rows.len() as u64);
-            session
-                .step(self.target.insert(rows), &[])
-                .await
-                .map_err(|error| in_lines(error, first, last))?;
+            session.copy_rows(&self.target, rows).await.map_err(|error| in_lines(error, first, last))?;
             self.rows = last;
         }
         Ok(())

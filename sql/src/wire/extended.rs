@@ -13,6 +13,7 @@ use pgwire::messages::extendedquery::{
 
 use super::values::{Formats, decode, oid_and_size, type_of};
 use super::{Connection, Phase, Started};
+use crate::binder::Parameters;
 use crate::error::{Error, Result, SqlState};
 use crate::limits::{PORTALS_MAX, PREPARED_BYTES_MAX};
 use crate::outcome::{Outcome, ResultColumn};
@@ -27,6 +28,7 @@ struct PreparedStatement {
     text: String,
     /// The type id of each parameter.
     oids: Vec<u32>,
+    types: Vec<Option<Type>>,
     columns: Vec<ResultColumn>,
     /// Its share of [`PREPARED_BYTES_MAX`].
     bytes: usize,
@@ -121,15 +123,15 @@ impl Connection {
             Some(Some(_)) => type_oids[at],
             _ => oid_and_size(of.unwrap_or(Type::Text)).0,
         };
-        let oids = Vec::from_iter(types.into_iter().enumerate().map(oid));
+        let oids = Vec::from_iter(types.iter().copied().enumerate().map(oid));
         let bytes =
-            query.len() + name.as_ref().map_or(0, String::len) + 4 * oids.len() + 128 * (2 + columns.len());
+            query.len() + name.as_ref().map_or(0, String::len) + 5 * oids.len() + 128 * (2 + columns.len());
         if self.prepared.bytes + bytes > PREPARED_BYTES_MAX {
             return Err(SqlState::ProgramLimitExceeded
                 .error("the connection has too many prepared statements; close some"));
         }
         self.prepared.bytes += bytes;
-        let statement = PreparedStatement { text: query.clone(), oids, columns, bytes };
+        let statement = PreparedStatement { text: query.clone(), oids, types, columns, bytes };
         self.prepared.statements.insert(name.clone(), Rc::new(statement));
         self.output.send(ParseComplete::new());
         Ok(())
@@ -180,12 +182,13 @@ impl Connection {
 
     /// Sends up to `rows_max` rows, or all if that is 0. The first call runs the whole statement.
     async fn fetch(&mut self, portal: &mut Portal, rows_max: i32) -> Result<Phase> {
+        let parameters = Parameters::Values { values: &portal.parameters, types: &portal.statement.types };
         let (outcome, rows) = match &mut portal.result {
             Some(result) => result,
-            unset => match self.execute(&portal.statement.text, &portal.parameters).await? {
+            unset => match self.execute(&portal.statement.text, parameters).await? {
                 Started::Copy(copy) => return Ok(Phase::Copying(copy, None)),
                 Started::Done(mut outcome) => {
-                    conform(&mut outcome, &portal.statement.columns)?;
+                    check_columns(&outcome, &portal.statement.columns)?;
                     let rows = std::mem::take(&mut outcome.rows).into_iter();
                     unset.insert((outcome, rows))
                 }
@@ -202,18 +205,10 @@ impl Connection {
     }
 }
 
-/// Gives the rows the types that the client was told of. A `NULL` parameter has no type, so a column may come out as
-/// text, or as an integer in place of a real. Any other difference stems from a change of the schema.
-fn conform(outcome: &mut Outcome, described: &[ResultColumn]) -> Result<()> {
-    let fits = |(column, told): (&ResultColumn, &ResultColumn)| {
-        let is_narrower = column.of == Type::Text || (column.of, told.of) == (Type::Integer, Type::Real);
-        column.name == told.name && (column.of == told.of || is_narrower)
-    };
-    if outcome.columns.len() != described.len() || !outcome.columns.iter().zip(described).all(fits) {
-        return Err(
-            SqlState::FeatureNotSupported.error("the statement's columns have changed; prepare it again")
-        );
+/// A change of the schema may have changed the columns that the client was told of.
+fn check_columns(outcome: &Outcome, described: &[ResultColumn]) -> Result<()> {
+    if outcome.columns == described {
+        return Ok(());
     }
-    let mut values = outcome.rows.iter_mut().flat_map(|row| row.iter_mut().zip(described));
-    values.try_for_each(|(value, told)| value.cast(told.of).map(|cast| *value = cast))
+    Err(SqlState::FeatureNotSupported.error("the statement's columns have changed; prepare it again"))
 }

@@ -21,23 +21,13 @@ use self::copy::CopyIn;
 use self::extended::Prepared;
 use self::input::Input;
 use self::output::Output;
+use crate::binder::Parameters;
 use crate::error::{Error, Result, SqlState, unsupported};
 use crate::outcome::{Command, Outcome};
 use crate::parser::ast::Statement;
 use crate::parser::{self, Script};
 use crate::session::Session;
-use crate::value::Value;
-
-/// The settings that drivers read at the start. From version 14 on, `pgbench` would ask for `COPY … FREEZE`.
-const PARAMETERS: [(&str, &str); 7] = [
-    ("server_version", "13.0 (Seedbed)"),
-    ("server_encoding", "UTF8"),
-    ("client_encoding", "UTF8"),
-    ("DateStyle", "ISO, MDY"),
-    ("TimeZone", "UTC"),
-    ("integer_datetimes", "on"),
-    ("standard_conforming_strings", "on"),
-];
+use crate::settings;
 
 /// What the owner of a [`Connection`] does after it has sent the output.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -161,7 +151,7 @@ impl Connection {
             self.output.send(NegotiateProtocolVersion::new(3 << 16, options));
         }
         self.output.send(Authentication::Ok);
-        for (name, value) in PARAMETERS {
+        for (name, value) in settings::reported() {
             self.output.send(ParameterStatus::new(name.to_owned(), value.to_owned()));
         }
         self.output.ready(self.session.status());
@@ -170,7 +160,7 @@ impl Connection {
     async fn next_statement(&mut self, mut query: SimpleQuery) -> Phase {
         let (text, before) = (query.script.take_statement(), query.characters);
         query.characters += text.chars().count();
-        match self.execute(&text, &[]).await {
+        match self.execute(&text, Parameters::untyped(&[])).await {
             Ok(Started::Copy(copy)) => Phase::Copying(copy, Some(query)),
             Ok(Started::Done(outcome)) => self.answer(outcome, query).await,
             Err(error) => self.fail(&error, Some((before, &text)), true),
@@ -187,7 +177,7 @@ impl Connection {
         if is_last { self.ready() } else { Phase::Simple(query) }
     }
 
-    async fn execute(&mut self, text: &str, parameters: &[Value]) -> Result<Started> {
+    async fn execute(&mut self, text: &str, parameters: Parameters<'_>) -> Result<Started> {
         let parsed = parser::statement(text)?;
         match parsed.tree {
             Statement::Copy(target) => {

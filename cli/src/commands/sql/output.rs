@@ -18,10 +18,10 @@ pub(super) fn outcome(outcome: &Outcome, as_json: bool, term: &Terminal) {
             .columns
             .iter()
             .map(|column| json!({ "name": column.name, "type": column.of.to_string() }));
-        let rows = outcome.rows.iter().map(|row| Vec::from_iter(row.iter().map(json_of)));
-        let line =
-            json!({ "tag": outcome.tag(), "columns": Vec::from_iter(columns), "rows": Vec::from_iter(rows) });
-        return term.data(&format!("{line}\n"));
+        let columns = json!(Vec::from_iter(columns));
+        let rows = json_array(outcome.rows.iter().map(|row| json_array(row.iter().map(json_of))));
+        let tag = json!(outcome.tag());
+        return term.data(&format!("{{\"columns\":{columns},\"rows\":{rows},\"tag\":{tag}}}\n"));
     } else if outcome.command == Command::Explain {
         outcome.rows.iter().map(|row| format!("{}\n", row[0])).collect()
     } else if outcome.columns.is_empty() {
@@ -32,14 +32,21 @@ pub(super) fn outcome(outcome: &Outcome, as_json: bool, term: &Terminal) {
     term.bytes(text.as_bytes());
 }
 
-fn json_of(value: &Value) -> serde_json::Value {
-    match value {
+fn json_array(items: impl Iterator<Item = String>) -> String {
+    format!("[{}]", Vec::from_iter(items).join(","))
+}
+
+fn json_of(value: &Value) -> String {
+    let json = match value {
+        // A `serde_json::Value` would round it to 64 bits.
+        Value::Numeric(number) => return number.to_string(),
         Value::Null => serde_json::Value::Null,
         Value::Boolean(truth) => json!(truth),
         Value::Integer(number) => json!(number),
         Value::Real(number) => json!(number),
         other => json!(other.to_string()),
-    }
+    };
+    json.to_string()
 }
 
 fn table(outcome: &Outcome) -> String {
@@ -53,7 +60,7 @@ fn table(outcome: &Outcome) -> String {
     let mut text = String::new();
     for (number, line) in lines.iter().enumerate() {
         let cells = line.iter().zip(&widths).zip(&outcome.columns).map(|((cell, width), column)| {
-            let is_number = matches!(column.of, Type::Integer | Type::Real);
+            let is_number = matches!(column.of, Type::Integer | Type::Numeric | Type::Real);
             pad_str(cell, *width, if is_number { Alignment::Right } else { Alignment::Left }, None)
         });
         text.extend([Vec::from_iter(cells).join(" | ").trim_end_matches(' '), "\n"]);
