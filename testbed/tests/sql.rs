@@ -43,6 +43,18 @@ fn constraints_judges_duplicates_and_own_writes_without_the_audit() {
 }
 
 #[test]
+fn foreign_keys_finds_an_orphan_with_and_without_the_audit() {
+    for (audit, check) in [(false, "foreign-key"), (true, "stored-tables")] {
+        let workload = "[[workload]]\nkind = 'foreign-keys'\nrate = 200.0\nkeys = 3";
+        let text = format!("{CLIENTS}check.audit = {audit}\ntransactions.isolation = 'snapshot'\n{workload}");
+        let verdict = |bug| verdict(&spec_of(&text, 0, bug));
+        assert_eq!(verdict(None), Verdict::Ok);
+        let planted = verdict(Some(Bug::ParentNotWatched));
+        assert!(matches!(&planted, Verdict::Violation(it) if it.check == check), "{planted:?}");
+    }
+}
+
+#[test]
 fn quickstart_builds_indexes_while_regions_move() {
     let spec = spec("sql/quickstart.toml", None, 0, None);
     let (result, _) = record(&spec, Keep::default(), None);

@@ -74,6 +74,7 @@ const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
     ("timestamps", FindingKind::Safety, Some("A timestamp went back")),
     ("primary-forgotten", FindingKind::Safety, Some("A transaction's primary key lost its record")),
     ("sql-error", FindingKind::Safety, None),
+    ("foreign-key", FindingKind::Safety, None),
     ("query-result", FindingKind::Safety, None),
     ("unique", FindingKind::Safety, None),
     ("index", FindingKind::Safety, None),

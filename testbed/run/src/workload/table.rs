@@ -101,6 +101,8 @@ workloads! {
         => Transactions { draw: Generator::nothing, recorded: Some(Lists), form: Sql(Table::Cases) };
     "constraints" "SQL with duplicates, failing statements and reads of own writes"
         => Transactions { draw: Generator::nothing, recorded: None, form: Sql(Table::Things) };
+    "foreign-keys" "SQL on parents and children with generated ids"
+        => Transactions { draw: Generator::nothing, recorded: None, form: Sql(Table::Parents) };
     "echo" "Maelstrom: each request gets its payload back"
         => Calls(maelstrom(calls::stateless::echo, "echo"));
     "unique-ids" "Maelstrom: nodes generate ids that never repeat"

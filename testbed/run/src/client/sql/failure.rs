@@ -17,8 +17,8 @@ impl SqlFailure {
     pub(super) fn of(error: QueryError, statement: &str, changes_schema: bool) -> Self {
         let QueryError::Server { code, .. } = &error else { return Self::Unavailable(error.to_string()) };
         match (code.as_str(), code.get(..2).unwrap_or_default()) {
-            // A serialization failure, a deadlock or a duplicate key.
-            ("40001" | "40P01" | "23505", _) => Self::Aborted(error.to_string()),
+            // A serialization failure, a deadlock, a missing parent or a duplicate key.
+            ("40001" | "40P01" | "23503" | "23505", _) => Self::Aborted(error.to_string()),
             // Clients race to change the schema. PostgreSQL reports some races in its catalogue as internal errors.
             ("42P07" | "42704" | "42710" | "XX000", _) if changes_schema => Self::Aborted(error.to_string()),
             // A fault can delay a transaction until the server ends its session for a timeout.

@@ -1,6 +1,7 @@
 //! Transactions as SQL. A *program* is a list of statements, each with its meaning for the checker.
 
 mod constraints;
+mod foreign_keys;
 mod hermitage;
 pub(crate) mod model;
 pub(crate) mod program;

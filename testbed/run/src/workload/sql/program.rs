@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use checker::isolation::{lists, registers};
 
+use super::foreign_keys::check_census;
 use super::model::Statement;
 use crate::history::records::{Recorded, TransactionActions};
 use crate::report::Finding;
 use crate::workload::Operation;
 
-type Row = [Option<String>];
+pub(super) type Row = [Option<String>];
 
 /// The text of each value. `None` is `NULL`.
 pub(crate) type Rows = Vec<Vec<Option<String>>>;
@@ -61,6 +62,10 @@ pub(crate) enum Meaning {
     Fails,
     /// The [model](super::model) predicts the result.
     Modelled(Statement),
+    /// Writes parents or their children. It may break a foreign key, and must then fail.
+    ChangesFamily,
+    /// Reads all parents and children.
+    Census,
     /// Appends to a list, or writes a register.
     Writes {
         key: u64,
@@ -101,7 +106,10 @@ impl Operation for Program {
     }
 
     fn is_write(&self) -> bool {
-        let changes = |step: &Step| matches!(&step.meaning, Meaning::Modelled(it) if it.is_change());
+        let changes = |step: &Step| match &step.meaning {
+            Meaning::Modelled(statement) => statement.is_change(),
+            other => matches!(other, Meaning::ChangesFamily),
+        };
         self.written_keys().next().is_some()
             || self.completion == Completion::Commit && self.steps.iter().any(changes)
     }
@@ -130,7 +138,7 @@ impl Program {
     }
 }
 
-fn number(row: &Row, column: usize) -> Option<i64> {
+pub(super) fn number(row: &Row, column: usize) -> Option<i64> {
     row.get(column)?.as_ref()?.parse().ok()
 }
 
@@ -152,7 +160,11 @@ impl Step {
     pub(crate) fn record(&self, rows: &Rows, actions: &mut TransactionActions) -> Result<(), Finding> {
         let all = Vec::from_iter(rows.iter().map(Vec::as_slice));
         let checked = match &self.meaning {
-            Meaning::Nothing | Meaning::BuildsIndex | Meaning::Modelled(_) | Meaning::Writes { .. } => {
+            Meaning::Nothing
+            | Meaning::BuildsIndex
+            | Meaning::ChangesFamily
+            | Meaning::Modelled(_)
+            | Meaning::Writes { .. } => {
                 self.record_write(actions);
                 Ok(())
             }
@@ -160,6 +172,7 @@ impl Step {
                 check: "statement",
                 message: "a statement stored a unique value twice".to_owned(),
             }),
+            Meaning::Census => check_census(&all),
             Meaning::Reads(keys) => record_reads(keys, &all, actions),
             Meaning::ReadsDescending(keys) => record_reads(keys, &all, actions).and(check_descending(&all)),
             Meaning::SumsAccounts { keys, total } => {
@@ -186,9 +199,9 @@ impl Step {
 }
 
 /// A finding without its evidence.
-struct Breach {
-    check: &'static str,
-    message: String,
+pub(super) struct Breach {
+    pub(super) check: &'static str,
+    pub(super) message: String,
 }
 
 fn record_reads(keys: &[u64], rows: &[&Row], actions: &mut TransactionActions) -> Result<(), Breach> {
@@ -296,6 +309,13 @@ mod tests {
             assert!(!is_wrong(&["30,1", "10,2", "0,3"]));
             assert_eq!(is_wrong(&["30,1", "0,3", "10,2"]), select().text.contains("ORDER BY"), "{form}");
         }
+    }
+
+    #[test]
+    fn census_finds_orphans_and_repeated_ids() {
+        let census = |row| judge(Meaning::Census, &["parent,1,7", "child,1,1", "pet,1,7", row]);
+        assert_eq!(census("child,2,1"), judge(Meaning::Nothing, &[]));
+        assert_eq!(["child,2,7", "pet,2,1", "pet,1,7"].map(census), ["foreign-key", "foreign-key", "unique"]);
     }
 
     #[test]

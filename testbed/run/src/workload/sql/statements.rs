@@ -11,6 +11,7 @@ use rand_chacha::ChaCha8Rng;
 use sim::rng::{Keys, Purpose};
 
 use super::constraints::{self, StatementDraws};
+use super::foreign_keys;
 use super::hermitage::Role;
 use super::program::{Completion, Meaning, Program, Step};
 use crate::history::records::{Recorded, SharedRecords};
@@ -41,11 +42,13 @@ pub(crate) enum Table {
     Cases,
     /// The table of the workload `constraints`. It has neither `k` nor `v`.
     Things,
+    /// The first of the tables of the workload `foreign-keys`. None has a `v`.
+    Parents,
 }
 
 impl Table {
     fn name(self) -> &'static str {
-        ["lists", "registers", "accounts", "items", "entries", "cases", "things"][self as usize]
+        ["lists", "registers", "accounts", "items", "entries", "cases", "things", "parents"][self as usize]
     }
 
     fn has_lists(self) -> bool {
@@ -58,7 +61,7 @@ impl Table {
 
     pub(super) fn program(self, steps: Vec<Step>, completion: Completion) -> Program {
         let recorded = if self.has_lists() { Recorded::Lists } else { Recorded::Registers };
-        let recorded = (self != Self::Things).then_some(recorded);
+        let recorded = (!matches!(self, Self::Things | Self::Parents)).then_some(recorded);
         Program { recorded, steps, completion, completion_offset: Duration::ZERO }
     }
 
@@ -101,6 +104,7 @@ enum Source {
     Transactions(Box<TransactionGenerator>),
     Hermitage(Role),
     Constraints,
+    ForeignKeys,
 }
 
 /// Generates one client's programs. No program depends on the outcome of an earlier one.
@@ -124,6 +128,7 @@ impl ProgramGenerator {
         let source = match table {
             Table::Cases => Source::Hermitage(Role::of(spec, me)),
             Table::Things => Source::Constraints,
+            Table::Parents => Source::ForeignKeys,
             _ => Source::Transactions(Box::new(TransactionGenerator::new(spec.seed, me, workload, store))),
         };
         let draws = Keys::new(spec.seed).stream(Purpose::new("statements"), u64::from(me.0));
@@ -147,6 +152,7 @@ impl ProgramGenerator {
             Table::Registers => "k bigint PRIMARY KEY, v bigint",
             Table::Accounts => "k bigint PRIMARY KEY, v bigint, balance bigint",
             Table::Things => constraints::COLUMN_DEFINITIONS,
+            Table::Parents => return foreign_keys::SET_UP.to_owned(),
             Table::Entries => {
                 "id bigint PRIMARY KEY, k bigint NOT NULL UNIQUE, v bigint, u bigint UNIQUE, g bigint"
             }
@@ -168,6 +174,10 @@ impl ProgramGenerator {
             Source::Constraints => {
                 let (steps, completion) =
                     StatementDraws { draws: &mut self.draws, values: self.keys.into() }.program();
+                return Some(self.table.program(steps, completion));
+            }
+            Source::ForeignKeys => {
+                let (steps, completion) = foreign_keys::program(&mut self.draws, self.keys);
                 return Some(self.table.program(steps, completion));
             }
             Source::Transactions(transactions) => transactions,
