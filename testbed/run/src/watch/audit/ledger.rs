@@ -1,5 +1,6 @@
 //! One replica's log as its journal records tell it, with the write that each entry depends on.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 
 use contract::{
@@ -31,7 +32,8 @@ struct PendingWrite {
 
 pub(super) struct Ledger<R: Replica> {
     pub(super) shape: LogShape,
-    entries: BTreeMap<Index, WrittenEntry>,
+    /// In the order of their indices. Slots may leave gaps.
+    entries: VecDeque<WrittenEntry>,
     /// The last index that the service has received, in entries or in a snapshot.
     served: Index,
     /// The start of a chain that lies beyond the service's state, as on a witness, and the write that it depends on.
@@ -53,7 +55,7 @@ impl<R: Replica> Ledger<R> {
     pub(super) fn new(shape: LogShape) -> Self {
         Self {
             shape,
-            entries: BTreeMap::new(),
+            entries: VecDeque::new(),
             served: Index::default(),
             bare_start: None,
             memberships: BTreeMap::new(),
@@ -67,11 +69,21 @@ impl<R: Replica> Ledger<R> {
     }
 
     pub(super) fn get(&self, index: Index) -> Option<&WrittenEntry> {
-        self.entries.get(&index)
+        self.position(index).ok().map(|position| &self.entries[position])
+    }
+
+    /// The position of an entry, or else that at which it belongs.
+    fn position(&self, index: Index) -> Result<usize, usize> {
+        // Nearly all writes and acknowledgements concern the end of the log.
+        match self.entries.back().map(|last| last.mark.index.cmp(&index)) {
+            None | Some(Ordering::Less) => Err(self.entries.len()),
+            Some(Ordering::Equal) => Ok(self.entries.len() - 1),
+            Some(Ordering::Greater) => self.entries.binary_search_by_key(&index, |entry| entry.mark.index),
+        }
     }
 
     pub(super) fn entries(&self) -> impl Iterator<Item = EntryId> {
-        self.entries.values().map(|entry| entry.id)
+        self.entries.iter().map(|entry| entry.id)
     }
 
     /// Begins again from the recovered records, which must include all that was durable.
@@ -92,7 +104,7 @@ impl<R: Replica> Ledger<R> {
                 format!("{node} restarted in {}, although {} was durable", view.epoch, before.durable_epoch);
             return Err(Breach::new([node], message));
         }
-        let last = before.entries.values().rfind(|entry| entry.token <= before.durable);
+        let last = before.entries.iter().rfind(|entry| entry.token <= before.durable);
         let is_kept = |old: &&WrittenEntry| {
             old.mark.index <= view.commit
                 || before.installed == Some(applied)
@@ -184,7 +196,7 @@ impl<R: Replica> Ledger<R> {
                 let written = self.get(start.index).filter(|entry| entry.mark == start);
                 self.bare_start = Some((start, written.map_or(token, |entry| entry.token)));
             }
-            self.entries = self.entries.split_off(&start.index.next());
+            while self.entries.pop_front_if(|entry| entry.mark.index <= start.index).is_some() {}
             self.memberships = self.memberships.split_off(&start.index.next());
         }
         let entry = record.entry()?;
@@ -195,7 +207,11 @@ impl<R: Replica> Ledger<R> {
         } else {
             (index, fingerprint(&entry.payload))
         };
-        self.entries.insert(index, WrittenEntry { mark, id, token });
+        let written = WrittenEntry { mark, id, token };
+        match self.position(index) {
+            Ok(position) => self.entries[position] = written,
+            Err(position) => self.entries.insert(position, written),
+        }
         match &entry.payload {
             Payload::Membership(membership) => self.memberships.insert(index, membership.clone()),
             Payload::Noop | Payload::Command(_) => self.memberships.remove(&index),
@@ -204,9 +220,8 @@ impl<R: Replica> Ledger<R> {
     }
 
     fn truncate(&mut self, last: Index) {
-        if self.entries.last_key_value().is_some_and(|(index, _)| *index > last) {
-            self.entries.split_off(&last.next());
-            self.memberships.split_off(&last.next());
+        while let Some(entry) = self.entries.pop_back_if(|entry| entry.mark.index > last) {
+            self.memberships.remove(&entry.mark.index);
         }
     }
 }
