@@ -136,7 +136,7 @@ impl Shell<'_> {
         };
         match self.backend.execute(query).await? {
             Ok(outcome) if matches!(command, Backslash::Columns(_)) && outcome.rows.is_empty() => {
-                self.report(&SqlState::UndefinedTable.error("there is no such table; \\d lists them"), line)
+                self.report(&SqlState::UndefinedTable.error("no table or valid view has this name"), line)
             }
             Ok(outcome) => output::outcome(&outcome, self.args.json, self.term),
             Err(error) => self.report(&error.state.error(&error), line),

@@ -23,6 +23,9 @@ def main() -> None:
             assert rows.fetchall() == [ROW, (10, *ROW[1:])]
             for value in OTHERS:
                 assert first.execute("SELECT %t, %b", (value, value), binary=binary).fetchone() == (value, value)
+        # psycopg leaves the type of a string open.
+        earlier = first.execute("SELECT least(now(), %s), %s::timestamp", 2 * [ZONED.isoformat()]).fetchone()
+        assert earlier == (datetime(2024, 5, 6, 5, 8), datetime(2024, 5, 6, 7, 8))
         for connection in (first, second):
             connection.execute("UPDATE t SET s = %s WHERE id = 1", (None,))
         second.commit()

@@ -6,7 +6,7 @@ use super::{Binder, Bound};
 use crate::error::{Place, Result, SqlState, unsupported};
 use crate::parser::ast::{self, ExprKind, Name};
 use crate::parser::missing;
-use crate::value::{AggregateFunction, Type, Value};
+use crate::value::{AggregateFunction, Function, Type, Value};
 
 impl Binder<'_> {
     pub(super) fn expression(&mut self, expr: &ast::Expr) -> Result<Typed> {
@@ -19,7 +19,7 @@ impl Binder<'_> {
                 Err(SqlState::SyntaxError.error("DEFAULT can only be the whole value of a column").at(place))
             }
             ExprKind::Operator(function, arguments) => {
-                typing::call(*function, binder.expressions(arguments)?, place)
+                typing::call(*function, binder.arguments(*function, arguments)?, place)
             }
             ExprKind::Call { name, is_distinct, arguments } => {
                 binder.call(name, *is_distinct, arguments, place)
@@ -32,6 +32,24 @@ impl Binder<'_> {
 
     pub(super) fn expressions(&mut self, exprs: &[ast::Expr]) -> Result<Vec<Typed>> {
         exprs.iter().map(|expr| self.expression(expr)).collect()
+    }
+
+    /// PostgreSQL's `now()` has a zone, so a string beside it keeps its offset. Ours is a plain timestamp in UTC.
+    fn arguments(&mut self, function: Function, exprs: &[ast::Expr]) -> Result<Vec<Typed>> {
+        let mut arguments = self.expressions(exprs)?;
+        let is_now = |expr: &ast::Expr| matches!(&expr.kind, ExprKind::Call { name, .. } if name == "now");
+        if exprs.iter().any(is_now)
+            && !matches!(function, Function::Concat | Function::ConcatAll | Function::Case)
+        {
+            for argument in arguments.iter_mut().filter(|argument| argument.of.is_none()) {
+                if let Expr::Constant(string) = &argument.expr
+                    && let Ok(zoned) = string.cast(Type::Timestamptz)
+                {
+                    *argument = Typed::constant(zoned.cast(Type::Timestamp)?);
+                }
+            }
+        }
+        Ok(arguments)
     }
 
     /// The conditions of a clause, which may be absent.
@@ -57,14 +75,18 @@ impl Binder<'_> {
         }
         let is_string = |expr: &ast::Expr| matches!(expr.kind, ExprKind::Literal(Value::Text(_)));
         let has_only_strings = arguments.len() > 1 && arguments[1..].iter().all(is_string);
-        let arguments = self.expressions(arguments)?;
+        let function = typing::scalar_function(name);
+        let arguments = match function {
+            Some(function) => self.arguments(function, arguments)?,
+            None => self.expressions(arguments)?,
+        };
         // PostgreSQL takes a string there for a regular expression, even if it holds a number.
         if name == "substring"
             && (has_only_strings || arguments.get(1).is_some_and(|it| it.of == Some(Type::Text)))
         {
             return Err(unsupported("substring with a pattern").at(place));
         }
-        match typing::scalar_function(name) {
+        match function {
             Some(function) => typing::call(function, arguments, place),
             None if name == "now" && arguments.is_empty() => Ok(Typed::constant(self.now.clone())),
             None if name == "now" || typing::aggregate_function(name).is_some() => {

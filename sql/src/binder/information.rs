@@ -5,7 +5,7 @@ use super::tree::{Expr, Operator};
 use super::{Binder, Bound, Parameters};
 use crate::error::{Place, Result, unsupported};
 use crate::parser::ast::Name;
-use crate::store::{Column, Relation};
+use crate::store::{Column, Relation, View};
 use crate::value::{DeclaredType, Modifier, Type, Value};
 
 /// A column of one of the two, with its value for a `T`.
@@ -110,11 +110,8 @@ impl Binder<'_> {
         match relation {
             Relation::Table(table) => table.visible_columns().to_vec(),
             Relation::View(view) => {
-                let mut probe = Binder::new(self.catalog, Parameters::untyped(&[]), self.now.clone());
-                probe.is_probe = true;
                 // A view whose table was dropped has no columns.
-                let columns =
-                    probe.view(view, Place::default()).map(|bound| bound.columns).unwrap_or_default();
+                let columns = self.probe(view).map(|bound| bound.columns).unwrap_or_default();
                 columns
                     .into_iter()
                     .map(|it| Column::new(it.name, it.of.unwrap_or(Type::Text).into()))
@@ -122,6 +119,13 @@ impl Binder<'_> {
             }
             Relation::Index { .. } => Vec::new(),
         }
+    }
+
+    /// Binds a view only to see its columns, or that it is valid.
+    pub(crate) fn probe(&self, view: &View) -> Result<Bound> {
+        let mut probe = Binder::new(self.catalog, Parameters::untyped(&[]), self.now.clone());
+        probe.is_probe = true;
+        probe.view(view, Place::default())
     }
 
     fn listing<T>(&mut self, attributes: &[Attribute<T>], rows: impl IntoIterator<Item = T>) -> Bound {

@@ -224,8 +224,9 @@ pub(super) fn given_value(value: Typed, column: &Column, place: Place) -> Result
 fn assign(value: Typed, column: &str, declared: DeclaredType, place: Place) -> Result<Expr> {
     match value.of {
         Some(of) if !of.assigns_to(declared.base) => {
+            let remedy = if of.casts_to(declared.base) { "use CAST" } else { "a literal needs quotes" };
             let message =
-                format_args!("the column \"{column}\" has the type {}, not {of}; use CAST", declared.base);
+                format_args!("the column \"{column}\" has the type {}, not {of}; {remedy}", declared.base);
             Err(SqlState::DatatypeMismatch.error(message).at(place))
         }
         Some(of) if DeclaredType::from(of) == declared => Ok(value.expr),

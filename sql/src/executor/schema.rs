@@ -1,9 +1,15 @@
 //! The steps of a schema change. The binder checks its expressions, and the store changes the descriptors.
 
+use std::collections::BTreeSet;
+
 use super::Executor;
 use crate::binder::Parameters;
-use crate::error::Result;
-use crate::parser::ast::{Addition, CheckDefinition, ColumnDefinition, Name, SchemaChange, TableParts};
+use crate::error::{Place, Result};
+use crate::parser::Relations;
+use crate::parser::ast::{
+    Addition, CheckDefinition, ColumnDefinition, Name, RelationKind, SchemaChange, TableParts,
+};
+use crate::store::Relation;
 
 impl Executor<'_> {
     pub(crate) async fn change(&mut self, change: &SchemaChange) -> Result<()> {
@@ -27,13 +33,38 @@ impl Executor<'_> {
                 self.binder(Parameters::untyped(&[])).check_view(query, columns)?;
                 self.store.create_view(name, columns, text).await
             }
-            SchemaChange::Drop { kind, names, if_present, cascades } => {
-                self.store.drop_all(*kind, names, *if_present, *cascades).await
+            SchemaChange::Drop { kind, names, if_present, cascades: false } => {
+                self.store.drop_all(*kind, names, *if_present, false).await
+            }
+            SchemaChange::Drop { kind, names, if_present, cascades: true } => {
+                self.drop_with_views(*kind, names, *if_present).await
             }
             SchemaChange::Truncate { names, restarts_ids, cascades } => {
                 self.store.truncate_all(names, *restarts_ids, *cascades).await
             }
         }
+    }
+
+    /// The catalogue does not list the tables of a view. So the dependent views are those that the drop makes invalid.
+    async fn drop_with_views(&mut self, kind: RelationKind, names: &[Name], if_present: bool) -> Result<()> {
+        self.store.load(Relations { names: Vec::new(), includes_all: true }).await?;
+        let before = self.valid_views();
+        self.store.drop_all(kind, names, if_present, true).await?;
+        let broken = &before - &self.valid_views();
+        let broken = Vec::from_iter(broken.into_iter().map(|text| Name { text, place: Place::default() }));
+        self.store.drop_all(RelationKind::View, &broken, true, false).await
+    }
+
+    fn valid_views(&self) -> BTreeSet<String> {
+        let binder = self.binder(Parameters::untyped(&[]));
+        let is_valid =
+            |relation: &Relation| matches!(relation, Relation::View(view) if binder.probe(view).is_ok());
+        self.store
+            .catalog
+            .relations()
+            .filter(|(_, it)| is_valid(it))
+            .map(|(name, _)| name.to_owned())
+            .collect()
     }
 
     async fn alter_table(&mut self, name: &Name, Addition { if_absent, parts }: &Addition) -> Result<()> {

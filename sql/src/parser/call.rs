@@ -34,6 +34,9 @@ impl Parser<'_> {
         let arguments = match name.text.as_str() {
             _ if self.sees(")") => Vec::new(),
             "count" if !is_distinct && self.take("*") => vec![literal(Value::Boolean(true), name.place)],
+            _ if self.sees("* )") => {
+                return Err(SqlState::UndefinedFunction.error("only count takes *").at(name.place));
+            }
             "substring" => self.substring_arguments()?,
             "trim" => self.trim_arguments()?,
             _ => self.list(Self::expression)?,

@@ -41,6 +41,14 @@ const BINARY: [(&str, Function, Level); 15] = [
     ("%", Function::Arithmetic(Arithmetic::Remainder), Level::Product),
 ];
 
+/// The names of `LIKE` in a dump, and whether each is negated.
+const LIKE_OPERATORS: [(&str, (Function, bool)); 4] = [
+    ("~~", (Function::Like, false)),
+    ("!~~", (Function::Like, true)),
+    ("~~*", (Function::ILike, false)),
+    ("!~~*", (Function::ILike, true)),
+];
+
 const MEMBERSHIPS: [&str; 8] =
     ["in", "between", "like", "ilike", "not in", "not between", "not like", "not ilike"];
 
@@ -91,10 +99,20 @@ impl Parser<'_> {
         // Most expressions are values in a list, and need no search for an operator.
         while !matches!(self.peek(), Token::Symbol("," | ")")) {
             let place = self.place();
-            left = if let Some((_, function, level)) =
+            left = if floor < Level::Comparison && self.sees_dumped_list() {
+                self.dumped_list(left)?
+            } else if let Some((_, function, level)) =
                 BINARY.into_iter().find(|(symbol, _, level)| *level > floor && self.sees(symbol))
             {
                 self.binary(left, function, level)?
+            } else if floor < Level::Concat
+                && let Some((function, is_negated)) = self.choose(&LIKE_OPERATORS)
+            {
+                negated_if(
+                    is_negated,
+                    operator(function, vec![left, self.above(Level::Concat)?], place)?,
+                    place,
+                )?
             } else if self.take("::") {
                 operator(Function::Cast(self.declared_type()?), vec![left], place)?
             } else if floor < Level::Is && self.take("is") {
@@ -161,6 +179,26 @@ impl Parser<'_> {
         let mut arguments = vec![left];
         arguments.extend(self.arguments()?);
         operator(Function::In, arguments, place)
+    }
+
+    fn sees_dumped_list(&self) -> bool {
+        (self.sees("= any") || self.sees("<> all"))
+            && ["( array [", "( ( array ["].iter().any(|start| self.sees_from(self.next + 2, start))
+    }
+
+    /// `pg_dump` writes `IN` as `= ANY (ARRAY[…])`, and `NOT IN` as `<> ALL (…)`. It casts an array of `varchar` to `text[]`.
+    fn dumped_list(&mut self, left: Expr) -> Result<Expr> {
+        let place = self.place();
+        let is_negated = !self.take("= any (") && self.take("<> all (");
+        let end = if self.take("(") { "] ) :: text [ ] )" } else { "] )" };
+        self.expect("array [")?;
+        self.refuse_as("an array", "]")?;
+        let mut arguments = vec![left];
+        arguments.extend(self.list(Self::expression)?);
+        if !self.take(end) {
+            return Err(unsupported("an array").at(place));
+        }
+        negated_if(is_negated, operator(Function::In, arguments, place)?, place)
     }
 
     /// Any number of expressions in parentheses.
@@ -250,6 +288,7 @@ impl Parser<'_> {
             return Ok(literal);
         }
         if self.sees_from(self.next + 1, "(") {
+            self.refuse_as("a precision of the current time", "current_timestamp, localtimestamp")?;
             self.refuse("", "all, any, some, array, row, rollup, cube")?;
             if self.sees("left") || self.sees("right") {
                 return Err(missing::FUNCTIONS.error(&self.label()?));

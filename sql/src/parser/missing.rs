@@ -24,11 +24,10 @@ impl Names {
 
     /// The error for a name that this database does not know.
     pub(crate) fn error(&self, Name { text, place }: &Name) -> Error {
-        let subject = format!("the {} \"{text}\"", self.kind);
         if self.has(text) {
-            return unsupported(subject).at(*place);
+            return unsupported(format_args!("\"{text}\"")).at(*place);
         }
-        self.undefined.error(format_args!("{subject} does not exist")).at(*place)
+        self.undefined.error(format_args!("the {} \"{text}\" does not exist", self.kind)).at(*place)
     }
 }
 
@@ -45,8 +44,8 @@ pub(crate) const FUNCTIONS: Names = Names {
         position pow power radians rank repeat reverse right row_number row_to_json rpad rtrim scale setseed setval
         setweight sign sin sind sinh split_part starts_with statement_timestamp strpos tan tand tanh text timeofday
         timezone transaction_timestamp translate trim_array trim_scale trunc tsrange tstzrange unistr unnest var_pop
-        var_samp variance version width_bucket any_value",
-    prefixes: "array_ bit_ bool_ convert covar_ current_ enum_ generate_ get_ has_ inet_ int2 int4 int8 json justify_ lo_
+        var_samp variance version width_bucket any_value current_database current_query current_time",
+    prefixes: "array_ bit_ bool_ convert covar_ current_s enum_ generate_ get_ has_ inet_ int2 int4 int8 json justify_ lo_
         make_ percentile_ pg_ phraseto_ plainto_ quote_ random range_ regexp_ regr_ set_ sha2 sha3 sha5 stddev
         string_ to_ ts_ txid_ uuid websearch_ xml xpath",
 };
@@ -65,7 +64,7 @@ pub(crate) const COLUMNS: Names = Names {
 pub(super) const TYPES: Names = Names {
     kind: "type",
     undefined: SqlState::UndefinedObject,
-    whole: "bit box bpchar bytea char cidr circle daterange inet int4range int8range interval line lseg money name national
+    whole: "bit box bytea char cidr circle daterange inet int4range int8range interval line lseg money name national
         nchar numrange oid path point polygon record tid time timetz tsquery tsrange tstzrange tsvector unknown uuid varbit
         xid xid8 xml datemultirange int4multirange int8multirange nummultirange tsmultirange tstzmultirange",
     prefixes: "json macaddr pg_ reg",

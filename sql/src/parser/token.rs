@@ -25,9 +25,9 @@ pub(super) enum Token<'a> {
 }
 
 /// Longer symbols stand before their prefixes.
-const SYMBOLS: [&str; 22] = [
-    "<>", "<=", ">=", "!=", "||", "::", "(", ")", ",", ";", ".", "+", "-", "*", "/", "%", "=", "<", ">", "[",
-    "]", ":",
+const SYMBOLS: [&str; 26] = [
+    "!~~*", "!~~", "~~*", "~~", "<>", "<=", ">=", "!=", "||", "::", "(", ")", ",", ";", ".", "+", "-", "*",
+    "/", "%", "=", "<", ">", "[", "]", ":",
 ];
 /// The starts of PostgreSQL's other operators.
 const OTHER_OPERATORS: [&str; 17] =

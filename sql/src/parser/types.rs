@@ -23,6 +23,7 @@ const TYPES: &[(&str, Type)] = &[
     ("double precision", Type::Real),
     ("text", Type::Text),
     ("varchar", Type::Text),
+    ("bpchar", Type::Text),
     ("character varying", Type::Text),
     ("char varying", Type::Text),
     ("character", Type::Text),
@@ -42,6 +43,9 @@ impl Parser<'_> {
 
     pub(super) fn declared_type(&mut self) -> Result<DeclaredType> {
         self.take("pg_catalog .");
+        if !self.sees_name() {
+            return Err(self.expected("a type"));
+        }
         let place = self.place();
         let Some(&(name, mut base)) = TYPES.iter().find(|(name, _)| self.take(name)) else {
             return Err(missing::TYPES.error(&self.name()?));
@@ -62,7 +66,7 @@ impl Parser<'_> {
 
 fn modifier(name: &str, base: Type, numbers: &[i64]) -> Result<Modifier> {
     const LENGTH_MAX: i64 = u32::MAX as i64;
-    let is_padded = matches!(name, "char" | "character");
+    let is_padded = matches!(name, "char" | "character") || (name == "bpchar" && !numbers.is_empty());
     let invalid = |message: &str| Err(SqlState::InvalidParameterValue.error(message));
     Ok(match (base, numbers) {
         (_, []) if is_padded => Modifier::Padded(1),

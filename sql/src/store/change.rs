@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use super::catalog::Tolerance;
-use super::descriptor::{IndexKind, repeated_column};
+use super::descriptor::IndexKind;
 use super::{Column, Index, IndexState, Relation, Store, Table, View, keys};
 use crate::error::{Place, Result, SqlState};
 use crate::limits::{COLUMNS_MAX, NAME_BYTES_MAX};
@@ -60,7 +60,9 @@ impl Store {
                 .at(name.place));
         }
         if table.position(name).is_ok() {
-            return Err(repeated_column(name));
+            return Err(SqlState::DuplicateColumn
+                .error(format_args!("the table already has a column \"{}\"", name.text))
+                .at(name.place));
         }
         let mut column = Column::new(name.text.clone(), *declared);
         column.is_required = *is_required;

@@ -191,7 +191,7 @@ impl Table {
     }
 }
 
-pub(super) fn repeated_column(name: &Name) -> Error {
+fn repeated_column(name: &Name) -> Error {
     SqlState::DuplicateColumn
         .error(format_args!("the column \"{}\" is named twice", name.text))
         .at(name.place)

@@ -8,7 +8,7 @@ use crate::error::{Error, Result, SqlState};
 use crate::parser::ast::{Name, RelationKind};
 
 impl Store {
-    /// `CASCADE` also drops the foreign keys that need these relations. A view finds its tables by name, so it stays.
+    /// `CASCADE` also drops the foreign keys that need these relations.
     pub(crate) async fn drop_all(
         &mut self,
         kind: RelationKind,

@@ -29,7 +29,7 @@ pub(super) fn parse(text: &str, to: Type) -> Result<Value> {
         Err(Flaw::Field) => (SqlState::DatetimeFieldOverflow, "has a field out of range"),
         Err(Flaw::Zone) => (SqlState::InvalidTimeZoneDisplacementValue, "has a zone out of range"),
     };
-    let example = if to == Type::Date { "2024-01-31" } else { "2024-01-31 23:59:00" };
+    let example = if to == Type::Date { "2024-01-31" } else { "2024-01-31 23:59:00+02" };
     Err(state.error(format_args!("the {to} \"{text:.40}\" {complaint}; write it like {example}")))
 }
 

@@ -11,7 +11,7 @@ use pgwire::messages::extendedquery::{
     Bind, BindComplete, CloseComplete, Describe, Parse, ParseComplete, PortalSuspended,
 };
 
-use super::values::{Formats, decode, oid_and_size, type_of};
+use super::values::{Formats, decode, has_offset, oid_and_size, type_of, utf8};
 use super::{Connection, Phase, Started};
 use crate::binder::Parameters;
 use crate::error::{Error, Result, SqlState};
@@ -29,6 +29,8 @@ struct PreparedStatement {
     /// The type id of each parameter.
     oids: Vec<u32>,
     types: Vec<Option<Type>>,
+    /// The types that the client chose.
+    declared: Vec<Option<Type>>,
     columns: Vec<ResultColumn>,
     /// Its share of [`PREPARED_BYTES_MAX`].
     bytes: usize,
@@ -125,13 +127,13 @@ impl Connection {
         };
         let oids = Vec::from_iter(types.iter().copied().enumerate().map(oid));
         let bytes =
-            query.len() + name.as_ref().map_or(0, String::len) + 5 * oids.len() + 128 * (2 + columns.len());
+            query.len() + name.as_ref().map_or(0, String::len) + 6 * oids.len() + 128 * (2 + columns.len());
         if self.prepared.bytes + bytes > PREPARED_BYTES_MAX {
             return Err(SqlState::ProgramLimitExceeded
                 .error("the connection has too many prepared statements; close some"));
         }
         self.prepared.bytes += bytes;
-        let statement = PreparedStatement { text: query.clone(), oids, types, columns, bytes };
+        let statement = PreparedStatement { text: query.clone(), oids, types, declared, columns, bytes };
         self.prepared.statements.insert(name.clone(), Rc::new(statement));
         self.output.send(ParseComplete::new());
         Ok(())
@@ -151,7 +153,15 @@ impl Connection {
             );
         }
         let formats = Formats::new(bind.parameter_format_codes, given)?;
+        let is_open = |at: usize| {
+            statement.types[at] == Some(Type::Timestamp)
+                && statement.declared.get(at).is_none_or(Option::is_none)
+        };
         let parameter = |at: usize| match &bind.parameters[at] {
+            // The binder decides whether the offset counts, as it does for a string.
+            Some(bytes) if is_open(at) && !formats.is_binary(at) && has_offset(bytes) => {
+                utf8(bytes).map(Value::from)
+            }
             Some(bytes) => decode(bytes, statement.oids[at], formats.is_binary(at)),
             None => Ok(Value::Null),
         };

@@ -59,6 +59,12 @@ pub(super) fn utf8(bytes: &[u8]) -> Result<&str> {
     text.ok_or_else(|| SqlState::CharacterNotInRepertoire.error("a text must be UTF-8, without a zero byte"))
 }
 
+/// Whether a text is a timestamp outside UTC.
+pub(super) fn has_offset(bytes: &[u8]) -> bool {
+    let micros = |of| Value::from(utf8(bytes).ok()?).cast(of).ok()?.micros();
+    micros(Type::Timestamp) != micros(Type::Timestamptz)
+}
+
 /// Returns `None` for `NULL`.
 pub(super) fn encode(value: &Value, is_binary: bool) -> Option<Vec<u8>> {
     Some(match value {
