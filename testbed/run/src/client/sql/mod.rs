@@ -66,7 +66,7 @@ pub async fn run_client(
     let mut client = SqlClient {
         begin: format!("BEGIN ISOLATION LEVEL {}", isolation_level(&sql, store, &programs)),
         checks_snapshot_for_duplicates: spec.system.commands.is_none(),
-        set_up: Some(programs.set_up()),
+        set_up: programs.set_up(),
         node: nodes.first_of(me),
         nodes,
         latest_node: None,
@@ -110,8 +110,8 @@ struct SqlClient {
     begin: String,
     /// The built-in servers do. Others may look at the latest rows.
     checks_snapshot_for_duplicates: bool,
-    /// The statements that create the workload's table, until the client knows that it exists.
-    set_up: Option<String>,
+    /// The statements that create each of the workload's tables, until the client knows that it exists.
+    set_up: Vec<String>,
     nodes: NodeRing,
     /// The node of the next program.
     node: NodeId,
@@ -214,14 +214,14 @@ impl SqlClient {
         due: Time,
         actions: &mut TransactionActions,
     ) -> Result<(), SqlFailure> {
-        if let Some(set_up) = &self.set_up {
+        while let Some(set_up) = self.set_up.first() {
             // The statements of one query are one transaction. So a table that exists has its first rows.
             match connection.query(set_up).await {
                 Ok(_) => {}
                 Err(QueryError::Server { code, .. }) if code == "42P07" => {}
                 Err(error) => return Err(SqlFailure::of(error, set_up, true)),
             }
-            self.set_up = None;
+            self.set_up.remove(0);
         }
         let changes_schema = program.completion == Completion::Autocommit;
         self.is_committing = changes_schema;

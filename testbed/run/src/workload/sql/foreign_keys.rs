@@ -10,10 +10,14 @@ use rand_chacha::ChaCha8Rng;
 
 use super::program::{Breach, Completion, Meaning, Row, Step, line, number};
 
-pub(super) const SET_UP: &str = "CREATE TABLE parents (id bigserial PRIMARY KEY, k bigint UNIQUE, visits bigint DEFAULT 0); \
-    CREATE TABLE children (id bigint GENERATED ALWAYS AS IDENTITY, parent bigint REFERENCES parents); \
-    CREATE INDEX ON children (parent); \
-    CREATE TABLE pets (id bigserial, owner bigint REFERENCES parents (k) ON DELETE CASCADE ON UPDATE CASCADE)";
+/// Each table has its own transaction. Clients race to create them, and on a slow cluster the locks of one large
+/// transaction would expire. The clients would then roll each other back for ever.
+pub(super) const SET_UP: [&str; 3] = [
+    "CREATE TABLE parents (id bigserial PRIMARY KEY, k bigint UNIQUE, visits bigint DEFAULT 0)",
+    "CREATE TABLE children (id bigint GENERATED ALWAYS AS IDENTITY, parent bigint REFERENCES parents); \
+     CREATE INDEX ON children (parent)",
+    "CREATE TABLE pets (id bigserial, owner bigint REFERENCES parents (k) ON DELETE CASCADE ON UPDATE CASCADE)",
+];
 
 /// One statement reads all tables, so they share a snapshot at any isolation level.
 const CENSUS: &str = "SELECT 'parent', id, k FROM parents UNION ALL SELECT 'child', id, parent FROM children \

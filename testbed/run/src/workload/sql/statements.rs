@@ -145,14 +145,14 @@ impl ProgramGenerator {
         self.table == Table::Things
     }
 
-    /// The statements that create the table.
-    pub(crate) fn set_up(&self) -> String {
+    /// For each table, the statements that create it.
+    pub(crate) fn set_up(&self) -> Vec<String> {
         let columns = match self.table {
             Table::Lists | Table::Items | Table::Cases => "k bigint PRIMARY KEY, v text, c bigint",
             Table::Registers => "k bigint PRIMARY KEY, v bigint",
             Table::Accounts => "k bigint PRIMARY KEY, v bigint, balance bigint",
             Table::Things => constraints::COLUMN_DEFINITIONS,
-            Table::Parents => return foreign_keys::SET_UP.to_owned(),
+            Table::Parents => return foreign_keys::SET_UP.map(str::to_owned).into(),
             Table::Entries => {
                 "id bigint PRIMARY KEY, k bigint NOT NULL UNIQUE, v bigint, u bigint UNIQUE, g bigint"
             }
@@ -162,7 +162,7 @@ impl ProgramGenerator {
             let rows = Vec::from_iter(self.all_keys().iter().map(|key| format!("({key}, NULL, {OPENING})")));
             text += &format!("; INSERT INTO accounts VALUES {}", rows.join(", "));
         }
-        text
+        vec![text]
     }
 
     /// The next program, on the way to this arrival. `None` if the client has no part in that round.
