@@ -38,14 +38,14 @@ fn play_command_runs_a_script_with_and_without_a_planted_bug() {
     let script = "play @protocols/testscripts/raft/vote_survives_restart";
     assert!(!dir.line(script).exits(0).out.contains("suspicious"));
     assert!(dir.line(&format!("{script} --bug vote-not-durable")).exits(4).out.contains("Not as written"));
-    let manual =
-        fs::read_to_string(format!("{ROOT}docs/scripts.md")).expect("docs/scripts.md should be readable");
+    let manual = fs::read_to_string(format!("{ROOT}docs/reference/scripts.md"))
+        .expect("docs/reference/scripts.md should be readable");
     let example = format!(
         "\u{feff}{}",
         manual
             .split("```")
             .find_map(|block| block.strip_prefix("text file=votes"))
-            .expect("docs/scripts.md should contain the `votes` example")
+            .expect("docs/reference/scripts.md should contain the `votes` example")
     )
     .replace('\n', "\u{a0}\r\n");
     fs::write(dir.0.join("mine"), Vec::from_iter(example.encode_utf16().flat_map(u16::to_le_bytes)))

@@ -1,4 +1,4 @@
-//! Detects a folder that lost files. The file `FILES` lists those that must exist; `docs/formats.md` has its format.
+//! Detects a folder that lost files. The file `FILES` lists those that must exist; `docs/reference/formats.md` has its format.
 //!
 //! Recovery cannot tell a lost file from one that was never written: a journal without its newest segment looks like a
 //! shorter journal. So the journal and the engine run on a [`ListedFs`](crate::ListedFs), which keeps that list.

@@ -1,4 +1,4 @@
-//! Golden scripts: each file in `testscripts/PROTOCOL` is a test case of commands and their output (`docs/scripts.md`).
+//! Golden scripts: each file in `testscripts/PROTOCOL` is a test case of commands and their output (`docs/reference/scripts.md`).
 //! `UPDATE_GOLDENFILES=1 cargo test` rewrites the outputs. Review the diff.
 
 use std::fs;

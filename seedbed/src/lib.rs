@@ -244,11 +244,11 @@ pub use cli;
 
 /// Compiles the code of the manual.
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/programs.md")]
+#[doc = include_str!("../../docs/guides/programs.md")]
 struct ManualDoctests;
 
 #[cfg(doctest)]
-#[doc = include_str!("../../docs/properties.md")]
+#[doc = include_str!("../../docs/guides/properties.md")]
 struct PropertiesDoctests;
 
 /// A binary that is no test keeps the C library's functions, even if its code has a `#[seedbed::test]`.

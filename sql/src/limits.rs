@@ -1,4 +1,4 @@
-//! The limits of a statement. `docs/sql.md` lists them too.
+//! The limits of a statement. `docs/guides/sql.md` lists them too.
 
 /// The longest statement.
 pub const STATEMENT_BYTES_MAX: usize = 4 << 20;

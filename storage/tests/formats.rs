@@ -1,14 +1,14 @@
-//! `docs/formats.md` must agree with the crate's module comments.
+//! `docs/reference/formats.md` must agree with the crate's module comments.
 
 use std::fs;
 use std::path::Path;
 
-/// Every table in the crate's module comments must appear in `docs/formats.md`.
+/// Every table in the crate's module comments must appear in `docs/reference/formats.md`.
 #[test]
 fn formats_document_contains_every_table_from_the_module_docs() {
     let source = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    let page =
-        fs::read_to_string(source.join("../../docs/formats.md")).expect("docs/formats.md should be readable");
+    let page = fs::read_to_string(source.join("../../docs/reference/formats.md"))
+        .expect("docs/reference/formats.md should be readable");
     let mut files = vec![source];
     let mut lines = 0;
     while let Some(path) = files.pop() {
@@ -22,7 +22,7 @@ fn formats_document_contains_every_table_from_the_module_docs() {
         }
         let text = fs::read_to_string(&path).expect("the source file should be readable");
         for line in text.lines().filter_map(|line| line.strip_prefix("//! |")) {
-            // Skip table lines that refer to a Rust module: docs/formats.md words those lines differently.
+            // Skip table lines that refer to a Rust module: docs/reference/formats.md words those lines differently.
             if line.contains("`log` module")
                 || line.contains("module;")
                 || line.contains("see `")
@@ -30,7 +30,11 @@ fn formats_document_contains_every_table_from_the_module_docs() {
             {
                 continue;
             }
-            assert!(page.contains(line), "docs/formats.md lacks a table line of {}: |{line}", path.display());
+            assert!(
+                page.contains(line),
+                "docs/reference/formats.md lacks a table line of {}: |{line}",
+                path.display()
+            );
             lines += 1;
         }
     }

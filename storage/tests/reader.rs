@@ -1,4 +1,4 @@
-//! An independent reader of every file format, written only from `docs/formats.md`. The content that it decodes from a
+//! An independent reader of every file format, written only from `docs/reference/formats.md`. The content that it decodes from a
 //! store's files must equal the content written.
 
 use std::collections::BTreeMap;

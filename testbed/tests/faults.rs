@@ -340,17 +340,17 @@ time = "2s"
 /// The reference names everything that a scenario can say about faults.
 #[test]
 fn fault_documentation_lists_every_fault_kind_trigger_and_target() {
-    let text = include_str!("../../docs/faults.md");
+    let text = include_str!("../../docs/reference/faults.md");
     let table = scenario::reference();
     assert!(
         text.contains(&table),
-        "docs/faults.md is out of date; run `cargo xtask manual --write`:\n{table}"
+        "docs/reference/faults.md is out of date; run `cargo xtask manual --write`:\n{table}"
     );
     let events = Event::ALL.iter().map(|(_, name, _)| *name);
     let shapes = Shape::ALL.iter().map(|(name, _)| *name);
     let roles = Target::ROLES.iter().map(|(name, _)| *name);
     for word in events.chain(shapes).chain(roles) {
-        assert!(text.contains(&format!("`{word}`")), "docs/faults.md does not name `{word}`");
+        assert!(text.contains(&format!("`{word}`")), "docs/reference/faults.md does not name `{word}`");
     }
 }
 

@@ -196,7 +196,10 @@ fn schema_and_documentation_list_the_limits() {
     let nodes = &schema["$defs"]["Cluster"]["properties"]["nodes"];
     assert_eq!(nodes["maximum"], 1000);
     assert_eq!(nodes["description"], "Number of servers. At most 1000.");
-    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/keys.md");
-    let page = std::fs::read_to_string(page).expect("docs/keys.md should be readable");
-    assert!(page.contains(&limits::table()), "docs/keys.md is out of date; run `cargo xtask manual --write`");
+    let page = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/keys.md");
+    let page = std::fs::read_to_string(page).expect("docs/reference/keys.md should be readable");
+    assert!(
+        page.contains(&limits::table()),
+        "docs/reference/keys.md is out of date; run `cargo xtask manual --write`"
+    );
 }

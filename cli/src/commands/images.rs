@@ -33,7 +33,10 @@ pub(crate) enum ImagesCommand {
 }
 
 fn refusal(error: impl Display) -> Problem {
-    Problem::refused(one_line(&error.to_string()), "docs/images.md has the formats, the limits and the cache")
+    Problem::refused(
+        one_line(&error.to_string()),
+        "docs/guides/images.md has the formats, the limits and the cache",
+    )
 }
 
 pub(crate) fn run(command: &ImagesCommand, term: &Terminal) -> Result<Exit, Problem> {

@@ -167,7 +167,7 @@ fn frame(payload: &[u8]) -> Vec<u8> {
     [&length, &crc32c::crc32c(&[&length, payload].concat()).to_le_bytes(), payload].concat()
 }
 
-/// This test plays n1, from the description in `docs/wire.md`.
+/// This test plays n1, from the description in `docs/reference/wire.md`.
 #[test]
 fn peer_with_bad_handshake_or_frame_is_disconnected() {
     let (mut servers, n2) = (TestCluster::unstarted("peer", 2), NodeId(2));

@@ -8,7 +8,7 @@ use node::HostError;
 use node::inventory::FolderDamage;
 
 pub(crate) const REFUSED_HELP: &str =
-    "start it on its latest folder, or replace it; see Backups in docs/cluster.md";
+    "start it on its latest folder, or replace it; see Backups in docs/guides/cluster.md";
 pub(crate) const REMOVED_HELP: &str = "stop it and delete its folder; a new folder can --join";
 
 /// An error of a server or a store. [`ServerError::help`] names the remedy.
@@ -138,13 +138,13 @@ impl ServerError {
                 "put the file back, or replace a node; deleting SEAL opens the folder, but may lose writes"
             }
             Self::Incomplete { .. } | Self::LostRecords { .. } => {
-                "put it back, or replace this node; see Backups in docs/cluster.md"
+                "put it back, or replace this node; see Backups in docs/guides/cluster.md"
             }
             Self::Refused { .. } => REFUSED_HELP,
             Self::Removed(_) => REMOVED_HELP,
             Self::Unshardable(_) => "use raft, multi-paxos or zab",
             Self::Storage { cause, .. } if cause.is_corruption() => {
-                "put the damaged file back, or replace a node (Backups in docs/cluster.md); `seedbed storage verify` checks all files"
+                "put the damaged file back, or replace a node (Backups in docs/guides/cluster.md); `seedbed storage verify` checks all files"
             }
             Self::Storage { .. } => "the folder must be writable, have free space, and be open nowhere else",
             Self::Join { .. } => "--join names a running server, and a majority of its cluster must be up",

@@ -1,4 +1,4 @@
-//! The file `NODE`: which node of which cluster a folder belongs to. `docs/wire.md` lists its fields.
+//! The file `NODE`: which node of which cluster a folder belongs to. `docs/reference/wire.md` lists its fields.
 //!
 //! A node that lost its folder has forgotten its votes, and must not come back. So each folder has a random id, and each
 //! node records the ids of its peers before it exchanges messages with them. A [`Lineage`] exposes an older copy of the

@@ -19,7 +19,7 @@ pub(crate) struct JournalEnd {
     pub(crate) torn: Option<TornTail>,
 }
 
-/// The bytes before a record's payload (`docs/formats.md`, Logs). So many zeros end a log.
+/// The bytes before a record's payload (`docs/reference/formats.md`, Logs). So many zeros end a log.
 const RECORD_HEADER_BYTES: u64 = 16;
 
 fn segment_path(position: u64) -> String {

@@ -1,4 +1,4 @@
-//! The file `PEERS`: the latest [`Stamp`] of each node, this one too. `docs/wire.md` has its format.
+//! The file `PEERS`: the latest [`Stamp`] of each node, this one too. `docs/reference/wire.md` has its format.
 //!
 //! A stamp reaches the kernel before the messages after it are handled, so it survives a kill. A flush for each would
 //! double the cost of a write. So a power loss may take the stamps of the last [`FLUSH_INTERVAL`].

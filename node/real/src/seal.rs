@@ -1,4 +1,4 @@
-//! The file `SEAL`: the state of a folder that was closed cleanly. `docs/formats.md` has its format.
+//! The file `SEAL`: the state of a folder that was closed cleanly. `docs/reference/formats.md` has its format.
 //!
 //! Recovery takes a damaged end of a log for a torn write, and cuts it off. After a clean close no write is torn, so the
 //! seal lets a folder be refused before recovery changes it.

@@ -55,7 +55,7 @@ fn in_the_simulator() -> Results {
 #[test]
 fn manual_lists_each_difference_from_real_tokio() {
     let (mut real, simulated) = (on_real_tokio(), in_the_simulator());
-    let manual = include_str!("../../../docs/existing-code.md");
+    let manual = include_str!("../../../docs/guides/existing-code.md");
     let table = manual.split("## Differences from tokio").nth(1).expect("the manual has this section");
     let listed = |name: &str| table.lines().any(|line| line.starts_with(&format!("| {name} |")));
     // A host without IPv6 agrees with the simulator.

@@ -14,7 +14,7 @@ use crate::lab::{Lab, PYTHON};
 
 const HELPERS: &str = include_str!("kernel/show.py");
 const RING: &str = include_str!("kernel/ring_calls.py");
-const MANUAL: &str = include_str!("../../../docs/system-calls.md");
+const MANUAL: &str = include_str!("../../../docs/reference/system-calls.md");
 
 /// Declares a test for each script, with the least number of lines that it must print.
 macro_rules! subjects {

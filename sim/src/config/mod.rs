@@ -94,7 +94,7 @@ pub struct WorldSettings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub machine: Option<Machine>,
     /// Whether sockets and writes behave as on Linux. A stream then retries for a quarter of an hour, whatever
-    /// [`StreamConfig::give_up_after`] says. `docs/faults.md` lists the other differences.
+    /// [`StreamConfig::give_up_after`] says. `docs/reference/faults.md` lists the other differences.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub linux: bool,
     /// Whether a file's sync also makes its name durable, with all earlier changes of names. ext4, XFS and Btrfs do that
@@ -122,7 +122,7 @@ pub struct WorldSettings {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub poll_slack: Option<Duration>,
     /// Whether [`Persistence::Ext4Ordered`] has ext4's journal, delayed allocation and timed write-back.
-    /// `docs/ext4.md` lists the rules.
+    /// `docs/reference/ext4.md` lists the rules.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ext4: bool,
     /// Whether a full disk counts the blocks of files, and not their sizes. A hole then takes no space until it is

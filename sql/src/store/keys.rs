@@ -1,4 +1,4 @@
-//! The keys and values of the store. `docs/formats.md` describes their bytes.
+//! The keys and values of the store. `docs/reference/formats.md` describes their bytes.
 
 use contract::Bytes;
 use serde::{Deserialize, Serialize};

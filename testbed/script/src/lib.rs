@@ -1,4 +1,4 @@
-//! Protocols, engines and transactions driven by hand: the language of scripts (`docs/scripts.md`).
+//! Protocols, engines and transactions driven by hand: the language of scripts (`docs/reference/scripts.md`).
 //!
 //! [`play`] parses a script (`syntax.rs`), runs it (`dispatch.rs`), and returns it with its output (`transcript.rs`). A
 //! script starts *subjects* (`subject.rs`), which act only on a command.

@@ -1,4 +1,4 @@
-//! Parses a script into blocks of commands. `docs/scripts.md` describes the syntax, which is that of the crate
+//! Parses a script into blocks of commands. `docs/reference/scripts.md` describes the syntax, which is that of the crate
 //! `goldenscript`.
 
 /// The commands before one line `---`.

@@ -78,7 +78,7 @@ impl ShelfError {
             Self::BadVersion { .. } => "give a number, such as 1.2.3".into(),
             Self::NotInstalled(release) => format!("install it with `seedbed shelf install {release}`"),
             Self::NoCatalogue(_) => "`seedbed new DIR --from real/sqlite` writes such a folder".into(),
-            Self::BadFile(..) => "docs/shelf.md describes the files of a system".into(),
+            Self::BadFile(..) => "docs/results/shelf.md describes the files of a system".into(),
             Self::MissingTool(tool) => source_of(tool).into(),
             Self::NoMirror => "use a Debian machine, after `apt-get update`".into(),
             Self::ToolFailed { log, .. } => {

@@ -4,7 +4,7 @@
 //! Catalogue + Release → Recipe → Installer → an Installation on the user's Shelf → a scenario's `cluster.shelf`
 //! ```
 //!
-//! Only the [`Installer`] writes or downloads. `docs/shelf.md` is the manual.
+//! Only the [`Installer`] writes or downloads. `docs/results/shelf.md` is the manual.
 
 mod catalogue;
 mod error;

@@ -88,12 +88,12 @@ struct Variant {
     needs: Vec<Package>,
 }
 
-/// A bug by the rules of `docs/shelf.md`, and the search that finds it.
+/// A bug by the rules of `docs/results/shelf.md`, and the search that finds it.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct Trophy {
-    /// Its name in `docs/trophies.md`.
+    /// Its name in `docs/results/trophies.md`.
     pub name: String,
     /// The scenario below `real/`, if it differs from the system's name.
     pub scenario: Option<String>,

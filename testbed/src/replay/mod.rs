@@ -1,4 +1,4 @@
-//! Replays: failed runs, saved so that they can be reproduced. `docs/formats.md` describes the files.
+//! Replays: failed runs, saved so that they can be reproduced. `docs/reference/formats.md` describes the files.
 
 mod bundles;
 mod folder;

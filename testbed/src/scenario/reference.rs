@@ -1,4 +1,4 @@
-//! The table of faults as `docs/faults.md` has it.
+//! The table of faults as `docs/reference/faults.md` has it.
 
 use std::time::Duration;
 

@@ -18,7 +18,7 @@ use crate::twice;
 use crate::usual::{self, UsualClaim};
 use crate::{RunContext, RunResult, RunSpec};
 
-/// The result of one run. `docs/formats.md` describes its JSON.
+/// The result of one run. `docs/reference/formats.md` describes its JSON.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 #[non_exhaustive]

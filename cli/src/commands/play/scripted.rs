@@ -45,7 +45,11 @@ pub(super) fn play(args: &PlayArgs, source: &str) -> Result<Vec<(Chapter, Timeli
             Some(stopped.to_string())
         }
         Err(stopped) => {
-            return Err(refuse(args, &stopped.to_string(), "docs/scripts.md lists the script commands"));
+            return Err(refuse(
+                args,
+                &stopped.to_string(),
+                "docs/reference/scripts.md lists the script commands",
+            ));
         }
     };
     if timelines.is_empty() {

@@ -148,7 +148,7 @@ async fn call(server: SocketAddr, words: &[String]) -> Result<Reply, Problem> {
     match async { Connection::open(server, TIMEOUT).await?.call(&words).await }.await {
         Ok(Reply::Error(why)) => {
             let why = why.strip_prefix("ERR ").unwrap_or(&why).replace(char::is_control, "?");
-            Err(Problem::refused(format!("{server}: {why}"), "see Members in docs/cluster.md"))
+            Err(Problem::refused(format!("{server}: {why}"), "see Members in docs/guides/cluster.md"))
         }
         Ok(reply) => Ok(reply),
         Err(error) => Err(Problem::refused(

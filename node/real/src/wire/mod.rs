@@ -1,4 +1,4 @@
-//! The bytes between two nodes. `docs/wire.md` specifies them, and `tests/wire-1.txt` pins them.
+//! The bytes between two nodes. `docs/reference/wire.md` specifies them, and `tests/wire-1.txt` pins them.
 
 use contract::{ClientId, GroupId, NodeId, Request, Response};
 use node::lineage::Stamp;

@@ -1,4 +1,4 @@
-"""Answers Seedbed's lines of JSON from an embedded store. `docs/shelf.md` gives the rules of such a driver."""
+"""Answers Seedbed's lines of JSON from an embedded store. `docs/results/shelf.md` gives the rules of such a driver."""
 
 import json
 import os

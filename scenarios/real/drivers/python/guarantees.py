@@ -1,4 +1,4 @@
-"""Reports assertions to Seedbed, as records of Antithesis's SDKs (`docs/own-tests.md`, "Assertions")."""
+"""Reports assertions to Seedbed, as records of Antithesis's SDKs (`docs/guides/own-tests.md`, "Assertions")."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""Answers Seedbed's transactions on lists from a database (`docs/history-formats.md`, "Transactions")."""
+"""Answers Seedbed's transactions on lists from a database (`docs/reference/history-formats.md`, "Transactions")."""
 
 import itertools
 import json

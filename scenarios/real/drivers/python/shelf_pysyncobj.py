@@ -20,7 +20,7 @@ LEADER = 2
 
 
 def report(call: str, **arguments: int) -> None:
-    """Tells Seedbed's monitors (docs/properties.md)."""
+    """Tells Seedbed's monitors (docs/guides/properties.md)."""
     say(json.dumps({"seedbed": call, **arguments}))
 
 

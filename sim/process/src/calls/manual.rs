@@ -1,4 +1,4 @@
-//! Writes `docs/system-calls.md` from the [table](super::table).
+//! Writes `docs/reference/system-calls.md` from the [table](super::table).
 
 use std::{env, fs};
 
@@ -12,12 +12,12 @@ const UPDATE: &str = "UPDATE_GOLDENFILES=1 cargo test -p seedbed-process --lib";
 
 #[test]
 fn page_of_system_calls_is_up_to_date() {
-    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/system-calls.md");
+    let path = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/reference/system-calls.md");
     if env::var_os("UPDATE_GOLDENFILES").is_some_and(|value| value == "1") {
         fs::write(path, page()).expect("the page should be writable");
     }
     let saved = fs::read_to_string(path).expect("the page should be readable");
-    assert!(saved == page(), "docs/system-calls.md is out of date; run `{UPDATE}`");
+    assert!(saved == page(), "docs/reference/system-calls.md is out of date; run `{UPDATE}`");
 }
 
 fn page() -> String {
@@ -44,7 +44,7 @@ fn page() -> String {
 
 This page is generated from `sim/process/src/calls/table.rs`.
 
-These are the calls that an [unmodified program](binaries.md) can make. Any other call fails with `ENOSYS`, and the run's summary names it.
+These are the calls that an [unmodified program](../guides/binaries.md) can make. Any other call fails with `ENOSYS`, and the run's summary names it.
 
 ## Emulated
 

@@ -1,4 +1,4 @@
-//! The one table of system calls. Dispatch, traces, fault points, the seccomp filter and `docs/system-calls.md` derive from it.
+//! The one table of system calls. Dispatch, traces, fault points, the seccomp filter and `docs/reference/system-calls.md` derive from it.
 //!
 //! A row is `name(parameter: Type, …) [mark]… => status;`. A [type](super::arguments) decodes its registers, and decides how a
 //! trace shows them. A call without a row fails with `ENOSYS`, and the run's summary names it.

@@ -7,7 +7,7 @@
 //! This file decides when entries and pages must be durable. [`mod@file`] tracks what that means for one file. Timers cause
 //! no events: the disk [catches up](Ext4::catch_up) before each use.
 //!
-//! The sources are those of Linux 6.12. `docs/ext4.md` lists the rules and the deviations, and `cargo xtask ext4`
+//! The sources are those of Linux 6.12. `docs/reference/ext4.md` lists the rules and the deviations, and `cargo xtask ext4`
 //! compares them with the real kernel.
 
 pub(super) mod file;

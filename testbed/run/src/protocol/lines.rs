@@ -1,4 +1,4 @@
-//! Operations as lines of JSON, with the fields of a history's events (`docs/history-formats.md`).
+//! Operations as lines of JSON, with the fields of a history's events (`docs/reference/history-formats.md`).
 //!
 //! A client's own command reads them, or else the node's. The node then gets them through a relay on its machine, so the
 //! network lies between clients and the node as usual.

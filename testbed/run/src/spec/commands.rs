@@ -1,6 +1,6 @@
 //! The commands that a run's nodes execute, and the way in which clients talk to them.
 //!
-//! Each text here is a [template](crate::commands::Template). `docs/binaries.md` describes the scenario's keys.
+//! Each text here is a [template](crate::commands::Template). `docs/guides/binaries.md` describes the scenario's keys.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;

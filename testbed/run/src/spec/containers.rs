@@ -1,4 +1,4 @@
-//! The images and volumes of services. `docs/images.md` describes the scenario's keys.
+//! The images and volumes of services. `docs/guides/images.md` describes the scenario's keys.
 
 use std::path::{Path, PathBuf};
 

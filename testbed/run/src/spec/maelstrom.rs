@@ -1,4 +1,4 @@
-//! The nodes and clients of a run that speak Maelstrom's protocol. `docs/maelstrom.md` describes it.
+//! The nodes and clients of a run that speak Maelstrom's protocol. `docs/guides/maelstrom.md` describes it.
 
 use std::time::Duration;
 

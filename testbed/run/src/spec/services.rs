@@ -1,4 +1,4 @@
-//! Named services, and their operator's commands. `docs/services.md` describes the scenario's keys.
+//! Named services, and their operator's commands. `docs/reference/services.md` describes the scenario's keys.
 
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;

@@ -1,4 +1,4 @@
-//! The system of the shelf whose programs a run takes. `docs/shelf.md` is the manual.
+//! The system of the shelf whose programs a run takes. `docs/results/shelf.md` is the manual.
 
 use std::path::PathBuf;
 

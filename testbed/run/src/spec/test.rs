@@ -1,4 +1,4 @@
-//! The user's own test. `docs/own-tests.md` describes the scenario's keys.
+//! The user's own test. `docs/guides/own-tests.md` describes the scenario's keys.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! What each command of a script does. `docs/scripts.md` has their table.
+//! What each command of a script does. `docs/reference/scripts.md` has their table.
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;

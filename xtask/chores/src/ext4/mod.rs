@@ -116,7 +116,7 @@ impl Tally {
             let simulated = self.simulated_losses.get(&loss).unwrap_or(&0);
             println!("{:<46}{real:>6}{simulated:>11}", loss.text());
         }
-        println!("docs/ext4.md has the source of each loss.");
+        println!("docs/reference/ext4.md has the source of each loss.");
         println!("\nReal outcomes that a model cannot produce");
         for model in [Model::Ext4].into_iter().chain(Model::PLANTED) {
             println!("{:<46}{:>6}", model.text(), self.refuted.get(&model).unwrap_or(&0));

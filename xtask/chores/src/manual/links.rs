@@ -31,8 +31,8 @@ mod tests {
     #[test]
     fn broken_links_and_anchors_are_reported() {
         let page = crate::root().join("README.md");
-        assert!(check(&page, "[a](#limits) [b](docs/faults.md#the-fault-limit)").is_ok());
+        assert!(check(&page, "[a](#limits) [b](docs/reference/faults.md#the-fault-limit)").is_ok());
         assert!(check(&page, "[a](docs/gone.md)").is_err());
-        assert!(check(&page, "[a](docs/faults.md#gone)").is_err());
+        assert!(check(&page, "[a](docs/reference/faults.md#gone)").is_err());
     }
 }

@@ -20,6 +20,8 @@ use std::{fs, io};
 use crate::release::build;
 use session::ShellSession;
 
+const FOLDERS: [&str; 6] = ["", "docs", "docs/guides", lessons::FOLDER, "docs/reference", "docs/results"];
+
 #[derive(clap::Args)]
 pub(crate) struct ManualArgs {
     /// Update the pages instead of comparing them.
@@ -46,9 +48,12 @@ pub(crate) fn run(root: &Path, options: &ManualArgs) -> io::Result<bool> {
 }
 
 fn pages(root: &Path) -> io::Result<Vec<PathBuf>> {
-    let entries = fs::read_dir(root)?.chain(fs::read_dir(root.join("docs"))?);
-    let entries = entries.chain(fs::read_dir(root.join(lessons::FOLDER))?);
-    let mut pages = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>()?;
+    let mut pages = Vec::new();
+    for folder in FOLDERS {
+        for entry in fs::read_dir(root.join(folder))? {
+            pages.push(entry?.path());
+        }
+    }
     pages.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     pages.sort();
     Ok(pages)

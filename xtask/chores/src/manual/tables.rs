@@ -25,8 +25,19 @@ fn table_line(key: &str, default: &Value, about: &str) -> String {
 }
 
 /// Faults have a page of their own. The other tables repeat the keys of another section.
-const WITHOUT_SECTION: [&str; 5] =
-    ["fault", "row.expect", "cluster.node.NAME", "service.NAME.replica.NAME", "service.NAME.healthy"];
+const WITHOUT_SECTION: [&str; 11] = [
+    "fault",
+    "row.expect",
+    "cluster.node.NAME",
+    "service.NAME.replica.NAME",
+    "service.NAME.healthy",
+    "test.volumes",
+    "cluster.client.append",
+    "cluster.client.cas",
+    "cluster.client.create",
+    "cluster.client.delete",
+    "cluster.client.put",
+];
 
 /// The keys of scenarios, from their schema.
 fn keys() -> String {

@@ -1,4 +1,4 @@
-//! The bugs that the files of `scenarios/real/systems/` list. `docs/trophies.md` explains each.
+//! The bugs that the files of `scenarios/real/systems/` list. `docs/results/trophies.md` explains each.
 
 use std::io;
 use std::path::Path;

@@ -107,7 +107,7 @@ mod tests {
     fn manual_has_each_scenario_trophy_and_known_finding() {
         let root = crate::root();
         let catalogue = catalogue(root).expect("the catalogue should be readable");
-        let [manual, table] = ["docs/shelf.md", "docs/trophies.md"]
+        let [manual, table] = ["docs/results/shelf.md", "docs/results/trophies.md"]
             .map(|path| fs::read_to_string(root.join(path)).expect(path));
         for (_, name) in listed(&catalogue) {
             assert!(manual.contains(&format!("`real/{name}`")), "the manual lacks real/{name}");

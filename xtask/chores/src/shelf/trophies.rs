@@ -1,4 +1,4 @@
-//! `cargo xtask trophies`: finds each bug of `docs/trophies.md` from fresh seeds, and tries the version that fixes it.
+//! `cargo xtask trophies`: finds each bug of `docs/results/trophies.md` from fresh seeds, and tries the version that fixes it.
 //!
 //! A search begins under ext4's rules, and turns to those of POSIX if it finds nothing.
 
@@ -90,7 +90,7 @@ pub(crate) fn run(root: &Path, options: &TrophyArgs) -> io::Result<bool> {
         });
     }
     if trials.is_empty() {
-        return Err(io::Error::other("no bug has such a name; docs/trophies.md lists them"));
+        return Err(io::Error::other("no bug has such a name; docs/results/trophies.md lists them"));
     }
     let seedbed = crate::release::build(root)?;
     let results = on_all_cores(&trials, |trial| trial.run(root, &seedbed, options))?;

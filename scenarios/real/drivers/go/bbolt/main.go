@@ -1,4 +1,4 @@
-// Command shelf-bbolt answers Seedbed's lines of JSON from bbolt. docs/shelf.md gives the rules of such a driver.
+// Command shelf-bbolt answers Seedbed's lines of JSON from bbolt. docs/results/shelf.md gives the rules of such a driver.
 package main
 
 import (

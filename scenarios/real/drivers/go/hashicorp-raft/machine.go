@@ -1,4 +1,4 @@
-// The state machine. It reports its states to Seedbed's monitors (docs/properties.md).
+// The state machine. It reports its states to Seedbed's monitors (docs/guides/properties.md).
 
 package main
 

@@ -1,4 +1,4 @@
-//! Runs a replica as a node of Maelstrom's protocol, with ticks and the workload `kv` (`docs/maelstrom.md`).
+//! Runs a replica as a node of Maelstrom's protocol, with ticks and the workload `kv` (`docs/guides/maelstrom.md`).
 
 use std::collections::BTreeMap;
 use std::{fmt, io};

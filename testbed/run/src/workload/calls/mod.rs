@@ -29,7 +29,7 @@ use crate::history::leases::Lease;
 use crate::spec::plan::WorkloadPlan;
 use crate::spec::{ClientProtocol, MaelstromSpec, RunSpec};
 
-/// An operation, with the fields of a history's events (`docs/history-formats.md`).
+/// An operation, with the fields of a history's events (`docs/reference/history-formats.md`).
 pub(crate) struct Call {
     pub(crate) f: &'static str,
     pub(crate) key: Value,

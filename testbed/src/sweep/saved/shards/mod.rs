@@ -1,4 +1,4 @@
-//! A sweep on many machines that share one folder. `docs/formats.md` describes the files.
+//! A sweep on many machines that share one folder. `docs/reference/formats.md` describes the files.
 //!
 //! [`ShardedSweep::create`] divides the seeds into shards. A [`ShardWriter`] publishes the run records of one shard
 //! atomically. [`ShardedSweep::merge`] adds up the shards.
