@@ -1,0 +1,31 @@
+name: Seedbed sweep
+description: Sweeps scenarios, annotates their findings, and uploads reports, replays and bundles.
+inputs:
+  scenarios:
+    description: Files, folders or built-in names. The default is that of seedbed.toml.
+  seeds:
+    description: The seeds, such as 0..1000.
+  arguments:
+    description: Further flags of `seedbed sweep`.
+  seedbed:
+    description: The installed binary.
+    default: seedbed
+  artifact:
+    description: The name of the upload. Each sweep of a workflow needs its own.
+    default: seedbed-runs
+runs:
+  using: composite
+  steps:
+    - run: bash "$GITHUB_ACTION_PATH/sweep.sh"
+      shell: bash
+      env:
+        SCENARIOS: ${{ inputs.scenarios }}
+        SEEDS: ${{ inputs.seeds }}
+        ARGUMENTS: ${{ inputs.arguments }}
+        SEEDBED: ${{ inputs.seedbed }}
+        OUT: runs/${{ inputs.artifact }}
+    - uses: actions/upload-artifact@v4
+      if: always()
+      with:
+        name: ${{ inputs.artifact }}
+        path: runs/${{ inputs.artifact }}

@@ -1,0 +1,13 @@
+#!/usr/bin/env bash
+# The sweep of action.yml. Its inputs come as variables, so that none is ever run as code.
+set -euo pipefail
+
+# xargs divides words at blanks, and knows quotes.
+words=$(xargs printf '%s\n' <<<"${SCENARIOS-} ${ARGUMENTS-}")
+arguments=()
+[ -z "$words" ] || mapfile -t arguments <<<"$words"
+[ -z "${SEEDS-}" ] || arguments+=(--seeds "$SEEDS")
+
+mkdir -p "$OUT"
+# Seedbed itself prints the annotations.
+exec "$SEEDBED" sweep "${arguments[@]}" --pack --out "$OUT" --report "$OUT/report.html" --junit "$OUT/junit.xml"
