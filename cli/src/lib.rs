@@ -27,6 +27,7 @@ mod properties;
 mod real_systems;
 mod scenarios;
 mod show;
+mod stack;
 mod stopwatch;
 mod term;
 mod text;
@@ -59,7 +60,13 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
     if testbed::sweep::isolated::is_child() {
         return limits::serve_isolated_run();
     }
-    let exit = run();
+    let exit = match stack::own_shortage() {
+        Some(shortage) => {
+            let _ = writeln!(io::stderr(), "error: {shortage}\nhelp: {}", stack::REMEDY);
+            Exit::BadInput
+        }
+        None => run(),
+    };
     // This must not depend on parsing, because a usage error has another code too.
     let is_maelstrom = std::env::args_os().nth(1).is_some_and(|command| command == "maelstrom");
     ExitCode::from(if is_maelstrom { commands::maelstrom::exit_code(exit) } else { exit as u8 })

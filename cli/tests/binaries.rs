@@ -45,6 +45,17 @@ pub(crate) fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
     Some(dir)
 }
 
+#[test]
+fn doctor_names_a_low_stack_limit() {
+    for kib in [256, 2048] {
+        let script = format!("ulimit -s {kib} && \"$0\" doctor 2>&1");
+        let output = Command::new("sh").args(["-c", &script, env!("CARGO_BIN_EXE_seedbed")]).output();
+        let printed =
+            crate::command::CommandOutput::from(output.expect("the shell should start")).exits(2).out;
+        assert!(printed.contains(&format!("stack limit is {kib} KiB")), "{printed}");
+    }
+}
+
 /// A scenario without faults, whose clients get no answers. `cluster` has further keys of that table.
 fn quiet(cluster: &str) -> String {
     format!(

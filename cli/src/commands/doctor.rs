@@ -8,6 +8,7 @@ use serde_json::json;
 use testbed::commands::{HostFacts, UNAVAILABLE, examine_host};
 
 use crate::exit::Exit;
+use crate::stack;
 use crate::term::{OutputStream, Style, Terminal};
 
 #[derive(Debug, Args)]
@@ -37,6 +38,11 @@ pub(crate) fn run(args: &DoctorArgs, term: &Terminal) -> Exit {
             json!({ "names": Vec::from_iter(REFUSED_CALLS.split(' ')), "action": "SCMP_ACT_ERRNO" });
         term.json(&json!({ "defaultAction": "SCMP_ACT_ALLOW", "architectures": ["SCMP_ARCH_X86_64"], "syscalls": [refused] }));
         return Exit::Holds;
+    }
+    if let Some(shortage) = stack::shortage_of_programs() {
+        let refusal = term.paint(out, Style::Red, "no");
+        term.write(out, &format!("{refusal}: {shortage}\nhelp: {}\n", stack::REMEDY));
+        return Exit::BadInput;
     }
     match examine_host() {
         Ok(host) => {
