@@ -17,11 +17,11 @@ section! {
     Container {
         /// The name of a container image. Its files replace those of the host.
         "image" image: Option<Text>,
-        /// The digest of that image in the cache. By default that of the name in `images`.
+        /// The digest of `image` in the cache. By default that of the name in `images`.
         "digest" digest: Option<Text>,
         /// `USER` or `USER:GROUP`, each a name or a number. By default the image's.
         "user" user: Option<Text>,
-        /// Further groups of that user.
+        /// Further groups of `user`.
         "groups" groups: Option<OneOrMany>,
         /// The folder in which commands start. By default the image's.
         "working-folder" working_folder: Option<Text>,

@@ -53,7 +53,7 @@ section! {
         "engine" engine: Engine = "{}",
         /// A transactional store over several replica groups. Without it, servers hold a single key-value store.
         "transactions" transactions: Option<WithSpan<Transactions>>,
-        /// Places each group of that store on three of the servers.
+        /// Places each group of the transactional store on three of the servers.
         "placement" placement: Option<WithSpan<Placement>>,
         /// Settings for nodes that speak Maelstrom's protocol.
         "maelstrom" maelstrom: WithSpan<Maelstrom> = "{}",
@@ -360,7 +360,7 @@ section! {
         /// Relative weights of the operations. Unlisted operations do not occur. The default is { get = 0.4, put = 0.3,
         /// append = 0.1, cas = 0.1, delete = 0.05, scan = 0.05 }, restricted to those that the protocol serves. If it
         /// serves none of these, all its operations have equal weight. The names `ycsb-a` to `ycsb-f` give YCSB's
-        /// mixes, and change the defaults of the next three keys.
+        /// mixes, and change the defaults of `distribution`, `inserts` and `scan-length`.
         "mix" mix: Option<WithSpan<MixChoice>>,
         /// Which keys are popular. One of `uniform`, `zipfian` or `latest`. The default is `uniform`.
         "distribution" distribution: Option<WithSpan<ValidatedName<KeyDistributions>>>,

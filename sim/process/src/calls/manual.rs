@@ -48,7 +48,7 @@ These are the calls that an [unmodified program](../guides/binaries.md) can make
 
 ## Emulated
 
-Seedbed answers these from the simulated machine. A test compares each with the real kernel. [The Linux of commands](linux.md) lists what they lack.
+Seedbed answers these from the simulated machine. A test compares each with the real kernel. [The simulated Linux](linux.md) lists what they lack.
 
 | Subject | Calls |
 |---|---|
