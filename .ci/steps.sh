@@ -70,6 +70,7 @@ is_installed() {
     python3) [ -x /usr/bin/python3 ] ;;
     default-jre-headless) command -v java ;;
     python3-pip) /usr/bin/python3 -c 'import pip' ;;
+    python3-wheel) /usr/bin/python3 -c 'import wheel' ;;
     python3-psycopg) /usr/bin/python3 -c 'import psycopg' ;;
     *) command -v "$1" ;;
     esac >/dev/null 2>&1

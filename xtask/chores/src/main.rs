@@ -159,8 +159,8 @@ enum Chore {
     Picture,
     /// Record the replays again after their digests have changed.
     Replays,
-    /// Pack the program as an archive and as a Debian package.
-    Dist(dist::DistArgs),
+    /// Pack the program as an archive, a Debian package and a wheel.
+    Dist,
     /// Reproduce published results and compare.
     Published,
     /// Run the scripts of sqllogictest through `seedbed sql`, and compare the results.
@@ -245,7 +245,7 @@ fn main() -> ExitCode {
         #[cfg(target_os = "linux")]
         Chore::Fleet { trial } => exit_code("fleet", fleet::run(root, trial).map(|()| true)),
         Chore::Picture => exit_code("picture", pages::picture(root)),
-        Chore::Dist(options) => exit_code("dist", dist::run(root, &options)),
+        Chore::Dist => exit_code("dist", dist::run(root)),
         Chore::Replays => exit_code("replays", bugs::renew(root)),
         Chore::Published => ExitCode::from(u8::from(!published::run())),
         Chore::Sqllogictest { paths } => exit_code("sqllogictest", sqllogictest::run(root, &paths)),

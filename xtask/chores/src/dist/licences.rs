@@ -11,7 +11,6 @@ use crate::process::output;
 
 /// The libraries that are linked besides the crates.
 const BESIDE: &str = "The Rust standard library: Apache-2.0 OR MIT, The Rust Project Developers
-musl: MIT, Copyright (c) 2005-2020 Rich Felker, et al.
 ";
 
 /// Names of files that hold a licence, or belong to one.
