@@ -13,6 +13,10 @@ use crate::environment::{LocalBoxFuture, Transport};
 use crate::promise::Promise;
 use crate::session::{FinishedRequest, Session};
 
+/// How often a request returns to an overloaded leader. A tour of the other servers can outlast a transaction's locks.
+/// The number is limited, because a leader that is cut off stays overloaded.
+const OVERLOAD_RETRIES: u8 = 8;
+
 /// Reaches the groups of a store.
 pub trait Link {
     /// Returns a group's answer, or `None` if none arrives in time. The request may still take effect, even twice.
@@ -34,7 +38,7 @@ impl ClusterLink {
         retry_after: RangeInclusive<Duration>,
     ) -> Rc<Self> {
         // Retries are always safe: the transaction's timestamps make each request idempotent.
-        let session = Session::new(me, transport, retry_after, true);
+        let session = Session::new(me, transport, retry_after, true).with_overload_retries(OVERLOAD_RETRIES);
         Rc::new(Self { session: session.into(), waiting: RefCell::default() })
     }
 

@@ -26,6 +26,8 @@ pub struct Session<Q> {
     retry_after: RangeInclusive<Duration>,
     /// Whether a request that may have been lost is sent again.
     retries: bool,
+    /// How often in a row a request returns to a server that is overloaded, before it tries the next.
+    overload_retries: u8,
     /// How many requests there were.
     asked: u64,
     /// The requests in flight. Each slot has its own timers.
@@ -45,8 +47,10 @@ struct PendingRequest<Q> {
     server: NodeId,
     /// The number of redirects since the last pause.
     redirects: u8,
-    /// Whether that server has refused the request.
-    is_refused: bool,
+    /// Why that server has refused the last attempt, if it has.
+    refusal: Option<Rejection>,
+    /// How often the request has returned to an overloaded server, since it last moved on.
+    overload_retries: u8,
 }
 
 /// A finished request.
@@ -80,7 +84,12 @@ impl<Q: Clone> Session<Q> {
         retries: bool,
     ) -> Self {
         let (calls, leaders, silent) = Default::default();
-        Self { me, transport, retry_after, retries, asked: 0, calls, leaders, silent }
+        Self { me, transport, retry_after, retries, overload_retries: 0, asked: 0, calls, leaders, silent }
+    }
+
+    /// Lets a request return to an overloaded server this often in a row.
+    pub(crate) fn with_overload_retries(self, overload_retries: u8) -> Self {
+        Self { overload_retries, ..self }
     }
 
     /// Sends a request to a group, with `timeout` as its timeout. Returns the request's number.
@@ -92,8 +101,15 @@ impl<Q: Clone> Session<Q> {
         if slot == self.calls.len() {
             self.calls.push(None);
         }
-        self.calls[slot] =
-            Some(PendingRequest { seq: self.asked, group, ask, server, redirects: 0, is_refused: false });
+        self.calls[slot] = Some(PendingRequest {
+            seq: self.asked,
+            group,
+            ask,
+            server,
+            redirects: 0,
+            refusal: None,
+            overload_retries: 0,
+        });
         self.transport.set_timer(timeout_timer(slot), timeout..=timeout);
         self.send(slot);
         self.asked
@@ -118,9 +134,13 @@ impl<Q: Clone> Session<Q> {
     pub fn on_timer<A>(&mut self, timer: TimerId) -> Option<FinishedRequest<Q, A>> {
         let slot = (timer.0 as usize).checked_sub(1)? / 2;
         // A real timer may fire just before it is cancelled.
-        self.calls.get(slot)?.as_ref()?;
+        let call = self.calls.get_mut(slot)?.as_mut()?;
         let is_over = timer == timeout_timer(slot);
-        if !is_over || !self.retries {
+        if call.refusal == Some(Rejection::Overloaded) && call.overload_retries < self.overload_retries {
+            // That server most likely leads, so the others would only redirect to it.
+            call.overload_retries += 1;
+        } else if !is_over || !self.retries {
+            call.overload_retries = 0;
             self.try_next_server(slot);
         }
         if is_over {
@@ -150,8 +170,9 @@ impl<Q: Clone> Session<Q> {
             }
             // The request may still take effect, and a retry could apply it twice. Wait for the timeout.
             Err(Rejection::Lost | Rejection::Stopped) if !self.retries => {}
-            Err(_) => {
-                (call.redirects, call.is_refused) = (0, true);
+            Err(refusal) => {
+                call.redirects = 0;
+                call.refusal = Some(refusal);
                 self.transport.set_timer(retry_timer(slot), PAUSE);
             }
         }
@@ -161,7 +182,8 @@ impl<Q: Clone> Session<Q> {
     fn send(&mut self, slot: usize) {
         let call =
             self.calls[slot].as_mut().expect("Session::send was called for a slot with no pending request");
-        (call.server, call.is_refused) = (self.leaders[&call.group], false);
+        call.server = self.leaders[&call.group];
+        call.refusal = None;
         let request = Request { client: self.me, seq: call.seq, op: call.ask.clone() };
         self.transport.send(call.server, call.group, request);
         if self.retries {
@@ -172,7 +194,7 @@ impl<Q: Clone> Session<Q> {
     /// Moves on from an unresponsive server, unless another request has already done so.
     fn try_next_server(&mut self, slot: usize) {
         let call = self.calls[slot].as_ref().expect("a timer fired for a slot with no pending request");
-        if !call.is_refused {
+        if call.refusal.is_none() {
             self.silent.insert(call.server, call.group);
         }
         let leader = self
