@@ -1,6 +1,6 @@
 //! A group's committed memberships, and the replicas on which each open entry is durable.
 
-use std::collections::BTreeSet;
+use std::collections::VecDeque;
 
 use contract::{Index, LogShape, Membership, NodeId, Replica, View};
 
@@ -13,7 +13,8 @@ pub(super) struct CommitHistory {
     /// Each committed membership with its index, from the founders on.
     memberships: Vec<(Index, Membership)>,
     /// The entries after `commit` that have ever been durable on a replica. An acknowledgement may outlive its entry.
-    holders: BTreeSet<(EntryId, NodeId)>,
+    /// They are sorted. New ones arrive near the back, and committed ones leave at the front.
+    holders: VecDeque<(EntryId, NodeId)>,
 }
 
 /// Describes a commit without a quorum.
@@ -27,12 +28,14 @@ pub(crate) fn no_quorum(node: NodeId, mark: contract::Mark, holders: impl Iterat
 
 impl CommitHistory {
     pub(super) fn new(founders: Membership) -> Self {
-        Self { commit: Index::ZERO, memberships: vec![(Index::ZERO, founders)], holders: BTreeSet::new() }
+        Self { commit: Index::ZERO, memberships: vec![(Index::ZERO, founders)], holders: VecDeque::new() }
     }
 
     pub(super) fn add_holder(&mut self, entry: EntryId, node: NodeId) {
-        if entry.0 > self.commit {
-            self.holders.insert((entry, node));
+        if entry.0 > self.commit
+            && let Err(position) = self.holders.binary_search(&(entry, node))
+        {
+            self.holders.insert(position, (entry, node));
         }
     }
 
@@ -58,9 +61,7 @@ impl CommitHistory {
         let first = if ledger.shape == LogShape::Chain { commit } else { first };
         let checked =
             (first.0..=commit.0).try_for_each(|index| self.check_quorum(node, ledger, Index(index)));
-        while self.holders.first().is_some_and(|((index, _), _)| *index <= commit) {
-            self.holders.pop_first();
-        }
+        while self.holders.pop_front_if(|((index, _), _)| *index <= commit).is_some() {}
         checked
     }
 
@@ -70,7 +71,8 @@ impl CommitHistory {
         let later = ledger.memberships.range(index..).map(|(_, membership)| membership);
         let later = later.filter(|_| ledger.shape == LogShape::Chain);
         let mut memberships = std::iter::once(self.membership_at(index.prev())).chain(later);
-        if memberships.any(|it| it.is_quorum(|voter| self.holders.contains(&(entry.id, voter)))) {
+        if memberships.any(|it| it.is_quorum(|voter| self.holders.binary_search(&(entry.id, voter)).is_ok()))
+        {
             return Ok(());
         }
         let holders = self.holders.iter().filter(|(id, _)| *id == entry.id).map(|(_, holder)| *holder);

@@ -1,6 +1,5 @@
 //! One replica's log as its journal records tell it, with the write that each entry depends on.
 
-use std::cmp::Ordering;
 use std::collections::{BTreeMap, VecDeque};
 
 use contract::{
@@ -74,12 +73,13 @@ impl<R: Replica> Ledger<R> {
 
     /// The position of an entry, or else that at which it belongs.
     fn position(&self, index: Index) -> Result<usize, usize> {
-        // Nearly all writes and acknowledgements concern the end of the log.
-        match self.entries.back().map(|last| last.mark.index.cmp(&index)) {
-            None | Some(Ordering::Less) => Err(self.entries.len()),
-            Some(Ordering::Equal) => Ok(self.entries.len() - 1),
-            Some(Ordering::Greater) => self.entries.binary_search_by_key(&index, |entry| entry.mark.index),
+        let last = self.entries.back().filter(|last| last.mark.index >= index).ok_or(self.entries.len())?;
+        // Most logs have no gaps, so the distance from the last entry gives the position.
+        let guess = (self.entries.len() - 1).saturating_sub((last.mark.index.0 - index.0) as usize);
+        if self.entries[guess].mark.index == index {
+            return Ok(guess);
         }
+        self.entries.binary_search_by_key(&index, |entry| entry.mark.index)
     }
 
     pub(super) fn entries(&self) -> impl Iterator<Item = EntryId> {
