@@ -42,18 +42,19 @@ fn pair(key: &[u8], value: Option<&[u8]>, colour: u64) -> Cell {
 }
 
 fn of_memtable(memtable: &Memtable) -> Block {
-    let (mut cells, mut count, mut first, mut last) = (Vec::new(), 0, Vec::new(), Vec::new());
-    memtable.for_each(|key, value| {
+    let (mut count, mut first, mut last) = (0, Vec::new(), Vec::new());
+    memtable.for_each(|key, _| {
         if count == 0 {
             key.clone_into(&mut first);
         }
         key.clone_into(&mut last);
         count += 1;
-        cells.extend((count <= KEYS_MAX).then(|| pair(key, value, IN_MEMORY)));
     });
     if count > KEYS_MAX {
-        cells = vec![range(outer(&first), outer(&last), count as u64, IN_MEMORY)];
+        return Block::new("", vec![range(outer(&first), outer(&last), count as u64, IN_MEMORY)]);
     }
+    let mut cells = Vec::new();
+    memtable.for_each(|key, value| cells.push(pair(key, value, IN_MEMORY)));
     Block::new("", cells)
 }
 
