@@ -66,6 +66,8 @@ fn run_that_ends_before_any_fault_gets_a_warning() {
     assert!(!run(&dir, &keys(", repeat = true")).exits(0).out.contains("warning"));
     has(&run(&dir, &keys("")).exits(0).out, &["warning no fault struck during the test"]);
     has(&dir.line("sweep s.toml --seeds 0..9 --set swarm.on=0.5").exits(0).out, &["no fault struck"]);
+    let document = dir.line("sweep s.toml --seeds 0..2 --json").exits(0).json();
+    assert_eq!(document["scenarios"][0]["warnings"][0], "run-without-faults");
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use testbed::sweep::{KnownRuns, ScenarioTotals, Sweep};
+use testbed::sweep::{Caveat, KnownRuns, ScenarioTotals, Sweep};
 
 use super::args::JsonFormat;
 use super::{SweepReport, coverage};
@@ -66,6 +66,10 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
     let known = totals.known_findings.iter().map(|KnownRuns { finding, runs, first, .. }| {
         json!({ "name": finding.name, "reason": finding.reason, "runs": runs, "first": first })
     });
+    let warnings = sweep.caveats_of(totals).into_iter().filter_map(|caveat| match caveat {
+        Caveat::Warning(warning) => Some(warning),
+        _ => None,
+    });
     json!({
         "file": totals.scenario.source().file,
         "scenario": totals.scenario.name(),
@@ -74,6 +78,7 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         "not_finished": Vec::from_iter(unfinished),
         "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
         "unusual": Vec::from_iter(totals.shifts()),
+        "warnings": Vec::from_iter(warnings),
         "properties": properties::document(&totals.properties),
         "evidence": BTreeMap::from_iter(evidence),
         "replays": BTreeMap::from_iter(saved),
