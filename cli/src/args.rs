@@ -74,7 +74,7 @@ pub(crate) enum Command {
     Shrink(ShrinkArgs),
     /// Find the moment at which a failure became inevitable
     Explain(ExplainArgs),
-    /// Put a replay and the files that its commands read into one file
+    /// Put a replay and its Linux programs' files into one file
     Pack(PackArgs),
     /// Learn budgets for messages, bytes and flushes from many seeds
     Budget(BudgetArgs),
@@ -157,7 +157,7 @@ pub(crate) struct RunArgs {
     /// Write the client history for `check`, one event per line: Jepsen's EDN if the name ends in .edn, otherwise JSON
     #[arg(long, value_name = "FILE", value_hint = ValueHint::FilePath)]
     pub(crate) history: Option<PathBuf>,
-    /// Also list the situations that the run did not reach, and all faults of commands
+    /// Also list the situations that the run did not reach, and all faults of Linux programs
     #[arg(long, short)]
     pub(crate) verbose: bool,
     /// Print one JSON document on stdout; other output goes to stderr
@@ -221,7 +221,7 @@ pub(crate) struct ReplayArgs {
     /// Leave each node's folder and log in this new folder, as they are when the run stops
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath, conflicts_with_all = ["expect", "against", "refresh", "json"])]
     pub(crate) keep: Option<PathBuf>,
-    /// Add a core file of each process of a command, for gdb
+    /// Add a core file of each process of a Linux program, for gdb
     #[arg(long, requires = "keep")]
     pub(crate) cores: bool,
     /// Open a shell on this node when the run stops
@@ -270,7 +270,7 @@ pub(crate) struct PlayArgs {
 pub(crate) enum ExpectedResult {
     /// The same verdict and the same digest
     Same,
-    /// No violation; the digest may differ, and commands must also pass nearby runs
+    /// No violation; the digest may differ, and Linux programs must also pass nearby runs
     Pass,
 }
 

@@ -47,7 +47,7 @@ fn fault_strikes_before_the_named_call_and_shrinking_keeps_that() {
     has(&dir.line(&format!("shrink {replay} --allow-commands --out s.json")).exits(1).out, &words);
     has(&dir.line("run c.toml --set fault.k.before=renam").exits(2).err, &["did you mean `rename`?"]);
     let of_protocol = dir.line("run quickstart --set swarm.before-calls=1").exits(2);
-    has(&of_protocol.err, &["only a command makes those"]);
+    has(&of_protocol.err, &["only a Linux program makes those"]);
 }
 
 #[test]

@@ -108,7 +108,7 @@ fn fault_that_does_nothing_is_refused_or_named() {
     let Some(dir) = memory("idle-faults") else { return };
     for kind in ["compact", "reconfigure", "transfer", "campaign"] {
         let refused = dir.line(&format!("run m.toml --set fault=[{{kind='{kind}',at='1s'}}]")).exits(2);
-        has(&refused.err, &[&format!("a command cannot receive `{kind}`")]);
+        has(&refused.err, &[&format!("a Linux program cannot receive `{kind}`")]);
     }
     let idle = KILL.replace("at=", "name='swarm-like',before='rename',at=");
     has(&dir.line(&format!("run m.toml {idle}")).exits(0).out, &["the fault `swarm-like` never fired"]);

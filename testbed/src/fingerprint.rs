@@ -64,7 +64,7 @@ impl Fingerprints {
         // Another Linux makes programs read other files, so the rest would only distract.
         if self.linux != later.linux {
             return vec![format!(
-                "the Linux that commands see was version {}, and is now version {}",
+                "the Linux that Linux programs see was version {}, and is now version {}",
                 self.linux, later.linux
             )];
         }
@@ -89,7 +89,7 @@ impl Fingerprints {
         };
         [
             ("the CPU", self.cpu.clone()),
-            ("the CPU that commands see", features),
+            ("the CPU that Linux programs see", features),
             ("the trap of CPUID", trap.to_owned()),
             ("the host's kernel", self.kernel.clone()),
         ]

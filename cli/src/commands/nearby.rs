@@ -25,7 +25,7 @@ const RUNS: u64 = 40;
 
 #[derive(Debug, Args)]
 pub(crate) struct NearbyArgs {
-    /// The most nearby runs to try; for commands by default 40 with --expect pass, and 1000 with --refresh
+    /// The most nearby runs to try; for Linux programs by default 40 with --expect pass, and 1000 with --refresh
     #[arg(long, value_name = "N")]
     nearby: Option<u64>,
     /// Number of parallel nearby runs; by default one per core

@@ -38,7 +38,7 @@ const SYSTEM_PATHS: &[&str] = &[
 
 #[derive(Debug, Args)]
 pub(crate) struct PackArgs {
-    /// The replay of a run of commands
+    /// The replay of a run of Linux programs
     #[arg(value_hint = ValueHint::FilePath)]
     replay: PathBuf,
     /// The bundle [default: the replay's name with .bundle]
@@ -54,7 +54,7 @@ pub(crate) struct PackArgs {
 pub(crate) fn run(args: &PackArgs, term: &Terminal) -> Result<Exit, Problem> {
     let replay = args.commands.load_run(&args.replay)?;
     if replay.spec.system.commands.is_none() {
-        let what = format!("{}: the run has no commands, so it reads no file", args.replay.display());
+        let what = format!("{}: the run has no Linux programs, so it reads no file", args.replay.display());
         return Err(Problem::refused(what, "the replay alone repeats on any machine"));
     }
     let path = args.out.clone().unwrap_or_else(|| args.replay.with_extension(EXTENSION));

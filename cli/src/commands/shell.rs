@@ -71,7 +71,7 @@ pub(super) fn run(
 ) -> Result<Exit, Problem> {
     if replay.spec.system.commands.is_none() {
         return Err(Problem::refused(
-            "only nodes that run commands have a shell",
+            "only nodes that run Linux programs have a shell",
             "--keep DIR leaves their folders",
         ));
     }
@@ -136,7 +136,7 @@ fn warn_of_change(replay: &SavedRun) {
     let Some(saved) = &replay.fingerprints else { return };
     let change = match examine_host() {
         Ok(host) if host.linux_version != saved.linux => {
-            Some("the Linux that commands see has changed".to_owned())
+            Some("the Linux that Linux programs see has changed".to_owned())
         }
         _ => saved.changed_files().into_iter().next(),
     };

@@ -73,7 +73,7 @@ fn each_command_takes_a_bundle_and_reads_no_file_of_the_host() {
 fn bundle_needs_permission_and_a_replay_that_still_fails() {
     let Some(dir) = with_failure("bundle-refusals") else { return };
     has(&dir.line("pack failure.json").exits(2).err, &["--allow-commands"]);
-    has(&dir.line("pack @replays/read-without-quorum.json").exits(2).err, &["no commands"]);
+    has(&dir.line("pack @replays/read-without-quorum.json").exits(2).err, &["no Linux programs"]);
     has(&trusting(&dir, "pack failure.json --out app.cc").exits(2).err, &["is no bundle"]);
     trusting(&dir, "pack failure.json").exits(0);
 

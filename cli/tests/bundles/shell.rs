@@ -57,7 +57,10 @@ fn shell_sees_its_node_as_it_was() {
         has(&shell(&dir, "server", until, "").exits(2).err, &["down or paused"]);
     }
     has(&shell(&dir, "nobody", "1s", "").exits(2).err, &["no node `nobody`", "sender"]);
-    has(&dir.line("replay @replays/read-without-quorum.json --shell n1").exits(2).err, &["run commands"]);
+    has(
+        &dir.line("replay @replays/read-without-quorum.json --shell n1").exits(2).err,
+        &["run Linux programs"],
+    );
     dir.write("app.py", format!("{PROGRAM}\n"));
     has(&shell(&dir, "server", "1s", "").exits(0).err, &["app.py has changed"]);
     assert_eq!(dir.read(&dir.only_file("runs")), saved);

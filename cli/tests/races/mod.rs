@@ -148,7 +148,10 @@ fn coverage_lists_the_functions_that_never_ran_and_keeps_the_digest() {
     assert_eq!(never_ran(only_reads), ["cache_write"]);
     let text = dir.line(&format!("sweep scenario.toml --seeds 0..2 --coverage {only_reads}")).out;
     has(&text, &["{here}/libcache.so: 1 of 2 functions ran", "never ran: cache_write"]);
-    has(&dir.line("sweep quickstart --seeds 0..2 --coverage").exits(2).err, &["--coverage is for commands"]);
+    has(
+        &dir.line("sweep quickstart --seeds 0..2 --coverage").exits(2).err,
+        &["--coverage is for Linux programs"],
+    );
 }
 
 #[test]

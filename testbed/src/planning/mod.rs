@@ -220,7 +220,7 @@ impl Scenario {
             return Ok(());
         };
         let kind = fault.action.kind;
-        let message = format!("a command cannot receive `{kind}`; write it as a table [operator.NAME]");
+        let message = format!("a Linux program cannot receive `{kind}`; write it as a table [operator.NAME]");
         Err(self.error_at(&fault.span, &message))
     }
 

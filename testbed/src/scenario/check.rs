@@ -99,7 +99,11 @@ pub(super) fn check(
     if let Some(kernel) =
         file.cluster.kernel.as_ref().filter(|it| commands.is_some() && it.value.text != "linux")
     {
-        problems.add_with_help::<()>(kernel.span.clone(), "commands need the kernel `linux`", "leave it out");
+        problems.add_with_help::<()>(
+            kernel.span.clone(),
+            "Linux programs need the kernel `linux`",
+            "leave it out",
+        );
     }
     check_load(file, problems);
     if calls::has_own_model(file) {

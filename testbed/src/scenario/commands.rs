@@ -39,7 +39,7 @@ section! {
     Client {
         /// The protocol. One of `redis`, `http`, `postgres`, `lines` or `maelstrom`.
         "speaks" speaks: ValidatedName<ClientProtocols> = "lines",
-        /// The nodes' port. `redis`, `http` and `postgres` need it for a command.
+        /// The nodes' port. `redis`, `http` and `postgres` need it for a Linux program.
         "port" port: Option<WithSpan<u16>>,
         /// The service that clients talk to. Required if there are several.
         "service" service: Option<Text>,
@@ -201,7 +201,7 @@ fn refuse_stray_keys(file: &File, problems: &mut ProblemList) {
     if let Some(span) = texts.map(|text| &text.span).chain(tables.into_iter().flatten()).next() {
         problems.add_with_help::<()>(
             span.clone(),
-            "this applies only to commands",
+            "this applies only to Linux programs",
             "add `cluster.command`, or leave it out",
         );
     }

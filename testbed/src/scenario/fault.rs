@@ -194,7 +194,7 @@ fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Proble
 /// Reports a program-only fault in a cluster that runs a protocol.
 fn check_program(name: &WithSpan<ValidatedName<Faults>>, bounds: ScenarioBounds, problems: &mut ProblemList) {
     if kind(&name.value).is_of_commands() && !bounds.commands {
-        let message = format!("`{}` is for commands", name.value.text);
+        let message = format!("`{}` is for Linux programs", name.value.text);
         problems.add_with_help::<()>(
             name.span.clone(),
             message,
@@ -208,7 +208,7 @@ fn check_program(name: &WithSpan<ValidatedName<Faults>>, bounds: ScenarioBounds,
 
 fn require_commands(key: &str, span: &Span, bounds: ScenarioBounds, problems: &mut ProblemList) {
     if !bounds.commands {
-        let message = format!("`{key}` waits for a system call, and only a command makes those");
+        let message = format!("`{key}` waits for a system call, and only a Linux program makes those");
         problems.add_with_help::<()>(span.clone(), message, "add `cluster.command`, or leave it out");
     }
 }

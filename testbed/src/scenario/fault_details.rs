@@ -173,7 +173,7 @@ impl Resolver<'_> {
         }
         if let Some(WithSpan { value: pattern, span }) = &fault.files {
             if self.commands.is_none() {
-                self.refuse(span, "`files` applies only to commands", "leave it out");
+                self.refuse(span, "`files` applies only to Linux programs", "leave it out");
             } else if let Err(why) = FaultDetails::check_pattern(pattern) {
                 self.refuse(span, format!("this is no pattern of paths: {why}"), "for example \"db/*.wal\"");
             }

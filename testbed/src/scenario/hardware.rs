@@ -13,11 +13,11 @@ use crate::registry;
 
 pub(super) fn check_guest_size(cpu: &Cpu, problems: &mut ProblemList) {
     if let Some(cores) = &cpu.cores {
-        within(cores, 1..=256, "a command's machine has 1 to 256 cores", problems);
+        within(cores, 1..=256, "a Linux program's machine has 1 to 256 cores", problems);
     }
     if let Some(memory) = &cpu.memory {
         let allowed = ByteSize(64 << 20)..=ByteSize(1 << 40);
-        within(memory, allowed, "a command's machine has 64MiB to 1024GiB of memory", problems);
+        within(memory, allowed, "a Linux program's machine has 64MiB to 1024GiB of memory", problems);
     }
 }
 

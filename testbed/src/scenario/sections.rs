@@ -63,7 +63,7 @@ section! {
         "disk" disk: Disk = "{}",
         /// Clock skew and drift.
         "clock" clock: Clock = "{}",
-        /// CPU cost of messages, which is zero by default, and the size of a command's machine.
+        /// CPU cost of messages, which is zero by default, and the size of a Linux program's machine.
         "cpu" cpu: Cpu = "{}",
         /// One machine for all nodes and clients. Without it, each has a machine of its own.
         "machine" machine: Option<WithSpan<Machine>>,
@@ -123,14 +123,14 @@ section! {
         "program" program: Option<ValidatedName<ProtocolNames>>,
         /// The storage engine.
         "engine" engine: RandomizableField<ValidatedName<Engines>> = DEFAULT_ENGINE,
-        /// Options for the protocol. With a command, each is a placeholder.
+        /// Options for the protocol. With a Linux program, each is a placeholder.
         "options" options: ProtocolOptions = "{}",
         /// The shortest silence after which a follower suspects its leader, from 3ms to 1h. Each protocol maps it to its
         /// own options, unless `options` sets those. By default each has its own time.
         "suspect-after" suspect_after: Option<WithSpan<RandomizableField<Duration>>>,
         /// The key-value service: `kv`, or `multi` as on real servers. The default is `kv`.
         "service" service: Option<WithSpan<RandomizableField<ValidatedName<Services>>>>,
-        /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` for commands and on tokio.
+        /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` for Linux programs and on tokio.
         "kernel" kernel: Option<WithSpan<ValidatedName<Kernels>>>,
         /// A Linux program to run instead of a protocol. No shell reads it. A list gives its versions.
         "command" command: Option<WithSpan<OneOrMany>>,
@@ -150,9 +150,9 @@ section! {
         "install" install: Option<WithSpan<String>>,
         /// A system of `seedbed shelf`, as `NAME` or `NAME@VERSION`. Its programs come before the `PATH`, here and in services.
         "shelf" shelf: Option<WithSpan<String>>,
-        /// How clients talk to a command. With `speaks = "postgres"` and no command, the built-in servers answer SQL.
+        /// How clients talk to a Linux program. With `speaks = "postgres"` and no command, the built-in servers answer SQL.
         "client" client: Option<WithSpan<Client>>,
-        /// Patterns for the output of commands.
+        /// Patterns for the output of Linux programs.
         "output" output: Option<WithSpan<Output>>,
     }
 
@@ -282,11 +282,11 @@ section! {
         "flush" flush: Option<WithSpan<Latency>>,
         /// Latency of a flush that includes metadata.
         "flush-metadata" flush_metadata: Option<WithSpan<Latency>>,
-        /// Which unflushed changes may survive power loss. By default the profile's value, and `ext4-ordered` for commands.
-        /// Only commands get all rules of ext4. For other nodes, that name means `posix-ordered`.
+        /// Which unflushed changes may survive power loss. By default the profile's value, and `ext4-ordered` for Linux programs.
+        /// Only Linux programs get all rules of ext4. For other nodes, that name means `posix-ordered`.
         "persistence" persistence: Option<RandomizableField<ValidatedName<Persistences>>>,
         /// Whether a file's sync also makes its name durable. ext4, XFS and Btrfs do that, but POSIX does not promise it.
-        /// A command's `ext4-ordered` does not need this key.
+        /// A Linux program's `ext4-ordered` does not need this key.
         "sync-covers-name" sync_covers_name: bool = "false",
         /// The device's atomic write size. It is a power of two, at most 4KiB. Below 512B, a power loss tears sectors.
         /// By default the profile's value.
@@ -311,7 +311,7 @@ section! {
         "drift" drift: RandomizableField<u32> = "0",
     }
 
-    /// CPU cost of messages, and the size of a command's machine.
+    /// CPU cost of messages, and the size of a Linux program's machine.
     Cpu {
         /// CPU time per message sent or received.
         "per-message" per_message: RandomizableField<Duration> = "0s",
@@ -319,11 +319,11 @@ section! {
         "per-kib" per_kib: RandomizableField<Duration> = "0s",
         /// Time that applying pauses after each entry or read. The server handles messages meanwhile, so applying can lag.
         "per-entry" per_entry: RandomizableField<Duration> = "0s",
-        /// How much longer a command's thread may sleep if it only polls, as Go's monitor does. That saves real time.
+        /// How much longer a Linux program's thread may sleep if it only polls, as Go's monitor does. That saves real time.
         "poll-slack" poll_slack: RandomizableField<Duration> = "10ms",
-        /// The cores that a command sees, from 1 to 256. The default is 1. Its threads still take turns.
+        /// The cores that a Linux program sees, from 1 to 256. The default is 1. Its threads still take turns.
         "cores" cores: Option<WithSpan<RandomizableField<u16>>>,
-        /// The memory that the commands of a node see and may use, from 64MiB to 1024GiB. The default is 4GiB.
+        /// The memory that the Linux programs of a node see and may use, from 64MiB to 1024GiB. The default is 4GiB.
         "memory" memory: Option<WithSpan<RandomizableField<ByteSize>>>,
     }
 
@@ -357,10 +357,8 @@ section! {
         "rate" rate: RandomizableField<RatePerSecond> = "250.0",
         /// Number of keys.
         "keys" keys: WithSpan<RandomizableField<u32>> = "5",
-        /// Relative weights of the operations. Unlisted operations do not occur. The default is { get = 0.4, put = 0.3,
-        /// append = 0.1, cas = 0.1, delete = 0.05, scan = 0.05 }, restricted to those that the protocol serves. If it
-        /// serves none of these, all its operations have equal weight. The names `ycsb-a` to `ycsb-f` give YCSB's
-        /// mixes, and change the defaults of `distribution`, `inserts` and `scan-length`.
+        /// Relative weights of the operations, or `ycsb-a` to `ycsb-f`. The default is { get = 0.4, put = 0.3,
+        /// append = 0.1, cas = 0.1, delete = 0.05, scan = 0.05 }, as far as the protocol serves them.
         "mix" mix: Option<WithSpan<MixChoice>>,
         /// Which keys are popular. One of `uniform`, `zipfian` or `latest`. The default is `uniform`.
         "distribution" distribution: Option<WithSpan<ValidatedName<KeyDistributions>>>,
@@ -451,7 +449,7 @@ section! {
     /// Randomly generated faults. Each seed turns each kind on or off, and draws every magnitude.
     Swarm {
         /// Fault kinds to draw from. By default all but `rollback`, `lost-file`, `redeliver` and `stall-kill`. Only
-        /// services get graceful stops by default.
+        /// services get graceful stops by default, and Linux programs get no `short-read`.
         "kinds" kinds: Option<Vec<WithSpan<ValidatedName<Faults>>>>,
         /// Further kinds, beside those of `kinds`.
         "more-kinds" more_kinds: Vec<WithSpan<ValidatedName<Faults>>> = "[]",
@@ -463,7 +461,7 @@ section! {
         "for" lasts: WithSpan<RandomizableField<Duration>> = "{ min = \"50ms\", max = \"2s\" }",
         /// Maximum number of concurrent timed faults.
         "at-once" at_once: WithSpan<RandomizableField<u32>> = "3",
-        /// Share of crashes, kills and disk errors that wait for a rare system call of a command.
+        /// Share of crashes, kills and disk errors that wait for a rare system call of a Linux program.
         "before-calls" before_calls: WithSpan<RandomizableField<Proportion>> = "0",
         /// Share of crashes, kills, wipes, pauses and partitions that wait for a durable step of a protocol's group.
         "after-steps" after_steps: WithSpan<RandomizableField<Proportion>> = "0",
@@ -489,7 +487,7 @@ section! {
         "liveness" liveness: Option<WithSpan<Liveness>>,
         /// Situations that a sweep must reach. Each must occur in some of the seeds.
         "sometimes" sometimes: Vec<WithSpan<CoverageGoal>> = "[]",
-        /// Whether clients read their keys after restarts and after the load. On by default only for commands.
+        /// Whether clients read their keys after restarts and after the load. On by default only for Linux programs.
         "read-back" read_back: Option<bool>,
         /// Whether a run is inconclusive if clients try a node and it never answers.
         "all-nodes-serve" all_nodes_serve: bool = "false",

@@ -47,7 +47,7 @@ pub(super) fn complete(
         let of_clients = place(root, "cluster", "clients").filter(|_| file.cluster.clients.value.max() > 0);
         if let Some(span) = of_workloads.or(of_clients) {
             let help = "for example client = { speaks = \"redis\", port = 6379 } in [cluster]";
-            refuse(span, "a workload for commands needs a `client`", help);
+            refuse(span, "a workload for Linux programs needs a `client`", help);
         }
         file.cluster.clients.value = RandomizableField(Draw::Fixed(0));
         file.workloads.clear();

@@ -80,7 +80,8 @@ impl Scenario {
             swarms.flat_map(|swarm| swarm.value.kinds.iter().flatten().chain(&swarm.value.more_kinds));
         let is_request = |name: &&str| KINDS.iter().any(|info| info.name == *name && info.kind.is_request());
         let requests = named.map(|name| name.value.text).filter(is_request);
-        requests
-            .map(|name| (format!("a command cannot receive `{name}`"), "the swarm skips it: leave it out"))
+        requests.map(|name| {
+            (format!("a Linux program cannot receive `{name}`"), "the swarm skips it: leave it out")
+        })
     }
 }

@@ -42,13 +42,13 @@ pub(crate) struct SweepArgs {
     /// The folder for replays [default: runs]
     #[arg(long, value_name = "DIR", value_hint = ValueHint::DirPath)]
     pub(crate) out: Option<PathBuf>,
-    /// Add a bundle of each finding of commands
+    /// Add a bundle of each finding of Linux programs
     #[arg(long)]
     pub(crate) pack: bool,
     /// Save each result, and skip runs that are known
     #[arg(long, overrides_with = "fresh")]
     pub(crate) resume: bool,
-    /// List the functions of commands that never ran
+    /// List the functions of Linux programs that never ran
     #[arg(long, conflicts_with = "resume")]
     pub(crate) coverage: bool,
     /// Do not resume, even with a seedbed.toml

@@ -1,4 +1,4 @@
-//! `sweep --coverage`: the functions of commands that never ran.
+//! `sweep --coverage`: the functions of Linux programs that never ran.
 
 use std::cmp::Reverse;
 
@@ -15,7 +15,7 @@ const FUNCTIONS_MAX: usize = 8;
 pub(super) fn enable(work: &mut Work) -> Result<(), Problem> {
     if work.scenarios.iter().all(|scenario| scenario.commands().is_none()) {
         let help = "leave it out, or add `cluster.command` or a table [service.NAME]";
-        return Err(Problem::refused("--coverage is for commands, and no scenario has one", help));
+        return Err(Problem::refused("--coverage is for Linux programs, and no scenario has one", help));
     }
     work.functions = Some(FunctionCoverage::default());
     Ok(())

@@ -37,7 +37,7 @@ pub const SYSTEM_NAME: &str = "command";
 pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
     None
 } else if cfg!(feature = "commands") {
-    Some("commands run only on x86-64 Linux")
+    Some("Linux programs run only on x86-64 Linux")
 } else {
     Some("this build lacks the feature `commands`")
 };

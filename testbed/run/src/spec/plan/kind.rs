@@ -98,14 +98,14 @@ sim::faults! { kinds;
         "the `seedbed::chance` point with the fault's name fires on a share of its visits" }
     Upgrade { "upgrade" Random, Restart, &[],
         "a node restarts with another version of its program, on the same disk" }
-    Stop { "stop" Random, Restart, &[], "a command gets a signal and time to exit, and then restarts" }
+    Stop { "stop" Random, Restart, &[], "a Linux program gets a signal and time to exit, and then restarts" }
     RollingRestart { "rolling-restart" Rest, Restart, &[],
         "nodes stop and restart in turn, each when the one before is ready" }
     Operator { "operator" Random, Instant, &[], "a command of the table [operator] runs on a node" }
     ThreadStall { "thread-stall" Random, For, &[(Measure::Share, 0.0, 1.0), (Measure::By, 0.005, 0.05)],
-        "a command's threads sleep at lock operations, and at a share of its basic blocks" }
+        "a Linux program's threads sleep at lock operations, and at a share of its basic blocks" }
     StallKill { "stall-kill" Random, Restart, &[(Measure::By, 0.2, 1.0)],
-        "one thread of a command is held at a lock operation, and then its node is killed" }
+        "one thread of a Linux program is held at a lock operation, and then its node is killed" }
 }
 
 const BRANCH: KindInfo = KindInfo {
