@@ -124,6 +124,19 @@ fn faults_wait_for_the_set_up_and_keep_their_end() {
 }
 
 #[test]
+fn settings_file_reuses_the_passes_of_a_linux_program_only_on_request() {
+    let Some(dir) = memory("imported-edit") else { return };
+    dir.write("memory.py", "import imported");
+    dir.write("imported.py", MEMORY);
+    dir.write("seedbed.toml", "seeds = '0..1'\nresume = true");
+    dir.line("sweep m.toml").exits(0);
+    has(&dir.line("sweep m.toml").exits(0).out, &["skipped 1 known run"]);
+    dir.write("seedbed.toml", "seeds = '0..1'");
+    dir.write("imported.py", MEMORY.replace("pairs.get", "{}.get"));
+    dir.line("sweep m.toml").exits(1);
+}
+
+#[test]
 fn resumed_sweep_forgets_the_passes_of_an_edited_script() {
     let Some(dir) = memory("resumed-edit") else { return };
     dir.line("sweep m.toml --seeds 0..1 --resume").exits(0);

@@ -55,7 +55,7 @@ pub(super) struct SweepReport<'a> {
 
 /// Runs a sweep on this machine.
 pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem> {
-    let work = config::apply(&mut args, term).and_then(|()| args.work.load());
+    let work = config::load(&mut args, term);
     let mut work = work.inspect_err(|problem| {
         term.write(Terminal::people(args.output.json.is_some()), &annotations::of_problem(problem));
         // The sweep cannot start. Still overwrite the report files, so that CI does not show an earlier sweep's

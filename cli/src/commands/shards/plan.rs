@@ -14,8 +14,7 @@ use crate::version::VERSION;
 
 pub(super) fn run(args: PlanArgs, term: &Terminal) -> Result<Exit, Problem> {
     let mut sweep = SweepArgs { work: args.work, ..SweepArgs::default() };
-    config::apply(&mut sweep, term)?;
-    let work = sweep.work.load()?;
+    let work = config::load(&mut sweep, term)?;
     let sharded = ShardedSweep::create(&args.out, &work, args.shard_seeds, VERSION)?;
     let text = format!(
         "{}: {}, {}, {}\nnext: {}\nENGINE is slurm, kubernetes or parallel\n",

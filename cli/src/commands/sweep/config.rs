@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use testbed::checker::formats::text;
 use testbed::limits::check_nesting;
 use testbed::scenario::{Diagnostic, ScenarioError, Seeds, suggest};
+use testbed::sweep::Work;
 use toml::de::{DeTable, DeValue};
 
 use super::args::{SweepArgs, junit};
@@ -33,10 +34,10 @@ const KEYS: [(&str, &str); 11] = [
     ("resume", "false"),
 ];
 
-/// Takes each setting that the command line omits from the file.
-pub(crate) fn apply(args: &mut SweepArgs, term: &Terminal) -> Result<(), Problem> {
+/// Takes each setting that the command line omits from the file, and loads the work.
+pub(crate) fn load(args: &mut SweepArgs, term: &Terminal) -> Result<Work, Problem> {
     let path = args.work.config.clone().or_else(|| find(&args.work.scenarios));
-    let Some(path) = path.filter(|_| !args.work.no_config) else { return Ok(()) };
+    let Some(path) = path.filter(|_| !args.work.no_config) else { return args.work.load() };
     let file = read(&path)?;
     term.write(OutputStream::Stderr, &format!("settings from {}\n", path.display()));
     let work = &mut args.work;
@@ -55,9 +56,12 @@ pub(crate) fn apply(args: &mut SweepArgs, term: &Terminal) -> Result<(), Problem
     args.max_failures = args.max_failures.or(file.max_failures);
     args.out = args.out.take().or(file.out);
     args.output.junit = args.output.junit.take().or(file.output.junit);
+    let work = args.work.load()?;
+    // A Linux program may import a file that has changed since. Its saved passes would then hide a new bug.
+    let resumes_by_default = !file.fresh && work.scenarios.iter().all(|it| it.commands().is_none());
     // A saved result does not say which functions its run has reached.
-    args.resume |= file.resume && !args.fresh && !args.coverage;
-    Ok(())
+    args.resume |= (file.resume || resumes_by_default) && !args.fresh && !args.coverage;
+    Ok(work)
 }
 
 /// Looks beside the first scenario file, in the folders that its path names, and in the working folder.
@@ -79,7 +83,7 @@ fn read(path: &Path) -> Result<SweepArgs, Problem> {
     let table = DeTable::parse(&text)
         .map_err(|error| invalid(error.span().unwrap_or_default(), error.message().to_owned(), None))?;
     let folder = path.parent().expect("the settings file's path should have a parent");
-    let mut args = SweepArgs { resume: true, ..SweepArgs::default() };
+    let mut args = SweepArgs::default();
     args.work.scenarios = vec![if folder.as_os_str().is_empty() { ".".into() } else { folder.join("") }];
     for (key, value) in table.get_ref() {
         let Some((key, example)) = KEYS.iter().find(|(known, _)| known == key.get_ref()) else {
@@ -118,7 +122,8 @@ fn set(args: &mut SweepArgs, key: &str, value: &DeValue<'_>, folder: &Path) -> R
         "memory" => args.work.limits.memory = Some(parsed(value, size)?),
         "max-failures" => args.max_failures = Some(number(value, u32::MAX)?),
         "require-sometimes" => args.work.require_sometimes = boolean()?,
-        "resume" => args.resume = boolean()?,
+        "resume" if boolean()? => args.resume = true,
+        "resume" => args.fresh = true,
         _ => unreachable!("the settings key `{key}` is in KEYS but has no parser"),
     }
     Ok(())
