@@ -8,12 +8,16 @@ use super::variants::Ranking;
 use super::wording::{figure, grouped, listed, range};
 use super::{Axis, Variants};
 use crate::metrics::{METRICS, Metric};
+use crate::report::Availability;
 
 /// A cluster keeps up with a load if it drops less, in percent, beyond what it drops at any load. Faults drop
 /// operations at every load, and those in flight at the end count as dropped.
 const DROPPED_MAX: f64 = 2.0;
 /// A variant that drops more, in percent, does less work than the scenario asks for.
 const OVERLOADED: f64 = 10.0;
+
+/// A Poisson process with this many answers in the shortest outage leaves such a gap after one answer in 3 000.
+const ANSWERS_PER_GAP: f64 = 8.0;
 /// The paths whose values users want to choose between. In a matrix, the other axes are their circumstances.
 const SUBJECTS: [&str; 2] = ["cluster.protocol", "cluster.engine"];
 
@@ -87,6 +91,7 @@ impl Variants {
             conclusion.best.insert(METRICS[*metric].name, self.names_of(&leading));
         }
         conclusion.warnings.extend(self.overload_warning(&ranked));
+        conclusion.warnings.extend(self.outage_warning(metrics, &ranked));
         conclusion.claims = match ranked[..] {
             [] => vec!["No variant has a rank.".to_owned()],
             [only] => vec![format!("Only {} has a rank, so there is no winner.", self.names[only])],
@@ -149,6 +154,21 @@ impl Variants {
             format!(
                 "{subject} only {completed} % of the offered operations. The costs are those of that smaller load, \
                  and response times may grow with the length of the run."
+            )
+        })
+    }
+
+    /// Slow and rare answers leave gaps that count as outages, although the service is healthy.
+    fn outage_warning(&self, metrics: &[usize], ranked: &[usize]) -> Option<String> {
+        let shows_outages = metrics.iter().any(|metric| METRICS[*metric].name == "total outage");
+        let gap_millis = Availability::OUTAGE_MIN.as_secs_f64() * 1e3;
+        let rate = ANSWERS_PER_GAP / Availability::OUTAGE_MIN.as_secs_f64();
+        let has_gaps =
+            |it: &usize| self.mean("service p50", *it) > gap_millis && self.mean("throughput", *it) < rate;
+        (shows_outages && ranked.iter().any(has_gaps)).then(|| {
+            format!(
+                "The total outage includes healthy time, because ordinary operations take over {gap_millis} ms. \
+                 Raise the rate and the number of clients until the throughput exceeds {rate} op/s."
             )
         })
     }

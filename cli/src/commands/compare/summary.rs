@@ -66,7 +66,10 @@ fn settings(comparison: &Comparison<'_>) -> String {
     let mut text = comparison.memory_note().map_or(String::new(), |note| wrapped("", &note) + "\n");
     let settings = comparison.differing_settings();
     if !settings.is_empty() {
-        text += "These settings differ, too:\n";
+        text += match comparison.experiment.is_matrix() {
+            true => "These settings differ, too, while the other keys have their first values:\n",
+            false => "These settings differ, too:\n",
+        };
     }
     text.extend(settings.iter().map(|setting| hanging("  ", &setting.to_string(), 2) + "\n"));
     text

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
-use std::time::Duration;
 
 use checker::isolation::{self, Transaction, lists, registers};
 use contract::kv::{Op, Ret};
@@ -25,9 +24,6 @@ use crate::measure::TimingLog;
 use crate::measure::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
 use crate::observe;
 use crate::report::{AnswerTally, Finding, Latency, Violation};
-
-/// A longer wait without any answer counts as an outage.
-const UNAVAILABLE: Duration = Duration::from_millis(100);
 
 /// The handle on the records that all clients share.
 pub type SharedRecords = Rc<RefCell<Records>>;
@@ -341,7 +337,8 @@ impl Records {
 
     /// The start of the present outage, if there is one.
     pub(crate) fn outage_since(&self, now: Time) -> Option<Time> {
-        (self.in_flight > 0 && now.since(self.waiting_since) > UNAVAILABLE).then_some(self.waiting_since)
+        (self.in_flight > 0 && now.since(self.waiting_since) > Availability::OUTAGE_MIN)
+            .then_some(self.waiting_since)
     }
 
     /// The outages up to now.
@@ -352,7 +349,7 @@ impl Records {
     fn waited_until(&self, now: Time) -> Availability {
         let Availability { longest, total } = self.waited;
         let waits = now.since(self.waiting_since);
-        if waits <= UNAVAILABLE {
+        if waits <= Availability::OUTAGE_MIN {
             return self.waited;
         }
         Availability { longest: longest.max(waits), total: total + waits }

@@ -124,6 +124,11 @@ pub struct Availability {
     pub total: Duration,
 }
 
+impl Availability {
+    /// A longer wait without any answer counts as an outage.
+    pub const OUTAGE_MIN: Duration = Duration::from_millis(100);
+}
+
 /// Storage counters, summed over all nodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Storage {
