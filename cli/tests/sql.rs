@@ -60,6 +60,12 @@ fn backslash_lists_tables_and_columns() {
 }
 
 #[test]
+fn help_begins_no_statement() {
+    let out = piped(&TestDir::new("sql-help"), "help\nSELECT 6 * 7 AS\nhelp", &[]).exits(0).out;
+    assert!(out.contains(r"\d NAME") && out.contains("42"), "{out}");
+}
+
+#[test]
 fn json_keeps_all_digits_of_a_numeric() {
     let printed = piped(&TestDir::new("sql-digits"), "SELECT 1e20 + 0.10", &["--json"]).exits(0).out;
     assert!(printed.contains("[[100000000000000000000.10]]"), "{printed}");

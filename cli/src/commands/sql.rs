@@ -128,6 +128,10 @@ impl Shell<'_> {
         let query = match &command {
             Backslash::Relations(query) | Backslash::Columns(query) => query,
             Backslash::Quit | Backslash::Restriction => return Ok(()),
+            Backslash::Help => {
+                self.term.write(Terminal::people(self.args.json), backslash::HELP);
+                return Ok(());
+            }
             Backslash::Unknown => {
                 let message = r"this shell supports only \d, \d NAME, \dt, \dv and \q";
                 self.report(&SqlState::FeatureNotSupported.error(message), line);

@@ -2,6 +2,7 @@
 
 pub(super) enum Backslash {
     Quit,
+    Help,
     /// `pg_dump` turns other commands off and on. Those of this shell can do no harm.
     Restriction,
     Unknown,
@@ -10,6 +11,12 @@ pub(super) enum Backslash {
     /// A query for the columns of one. It has no rows if that one is missing.
     Columns(String),
 }
+
+pub(super) const HELP: &str = r"End each statement with a semicolon.
+  \d       list the tables and views; \dt and \dv list one kind
+  \d NAME  list the columns of a table or view
+  \q       quit
+";
 
 const RELATIONS: &str =
     "SELECT table_name AS name, CASE table_type WHEN 'VIEW' THEN 'view' ELSE 'table' END AS type
@@ -24,6 +31,9 @@ const COLUMNS: &str = "SELECT column_name AS column,
 impl Backslash {
     /// `None` for a line of SQL.
     pub(super) fn parse(line: &str) -> Option<Self> {
+        if line.trim().trim_end_matches(';').eq_ignore_ascii_case("help") {
+            return Some(Self::Help);
+        }
         // Some editors begin a file with a byte order mark.
         let line = line.trim_start_matches('\u{feff}').trim_start().strip_prefix('\\')?;
         let line = line.trim_end().trim_end_matches(';');
@@ -31,6 +41,7 @@ impl Backslash {
         let list = |filter| Self::Relations(format!("{RELATIONS} {filter} ORDER BY name"));
         Some(match (command.trim_end_matches('+'), argument.trim()) {
             ("q", "") => Self::Quit,
+            ("?", "") => Self::Help,
             ("d", "") => list(""),
             ("dt", "") => list("WHERE table_type <> 'VIEW'"),
             ("dv", "") => list("WHERE table_type = 'VIEW'"),
