@@ -492,7 +492,9 @@ pub(super) fn decode_number(stored: Bytes) -> u64 {
 }
 
 fn encode_list(values: &[u64]) -> Bytes {
-    postcard::to_stdvec(values).expect("encoding a list into a Vec cannot fail").into()
+    postcard::to_extend(values, Vec::with_capacity(size_of_val(values)))
+        .expect("encoding a list into a Vec cannot fail")
+        .into()
 }
 
 fn decode_list(stored: Option<Bytes>) -> Vec<u64> {
