@@ -100,7 +100,7 @@ fn message_figures(report: &Report, line: &mut impl FnMut(&str, String)) {
         (world.messages_lost, "lost"),
         (world.messages_corrupted, "corrupted"),
         (world.messages_overflowed, "dropped by a full queue"),
-        (world.messages_partitioned, "cut by a partition"),
+        (world.messages_partitioned, "cut by a partition or a dead connection"),
         (world.messages_to_down, "to nodes that were down"),
         (world.segments_resent, "sent again"),
     ];

@@ -64,6 +64,7 @@ pub(super) fn run(
         keep(&run, &spec.node_names(), folder).map_err(|error| Problem::Write(folder.clone(), error))?;
         text += &format!("kept        the folder of each node in {}\n", folder.display());
     }
+    text += "verdict     not judged; replay without --until and --keep for that\n";
     term.write_summary(OutputStream::Stdout, &text);
     if let Some(timeline) = timeline {
         views.add(&chapter(file, replay, &run), timeline)?;

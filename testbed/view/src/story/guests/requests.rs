@@ -184,8 +184,11 @@ impl Exchange<'_> {
         }
         if let Some(reply) = self.reply {
             let when = (reply.at.since(*at) > LATE).then(|| format!(" at {}", seconds(timeline, reply.at)));
+            // The node's writes and syncs follow this step, and must not seem to follow the reply.
+            let is_delayed = self.first.arrived().is_some_and(|arrival| arrival < reply.at);
+            let later = if is_delayed && when.is_none() { " later" } else { "" };
             text += &format!(
-                " {to} replies {}{}{}.",
+                " {to}{later} replies {}{}{}.",
                 subject.quote(&reply.words),
                 when.unwrap_or_default(),
                 reply.fate(timeline)
