@@ -1,6 +1,5 @@
 //! `seedbed new NAME --node LANGUAGE`: a folder with a small node that speaks Maelstrom's protocol.
 
-use std::fs;
 use std::path::Path;
 
 use crate::exit::Exit;
@@ -68,16 +67,7 @@ pub(super) fn run(folder: &Path, language: Language, term: &Terminal) -> Result<
         ));
     }
     let Starter { files, build, program } = language.starter();
-    let write = || {
-        fs::create_dir(folder)?;
-        files.iter().try_for_each(|(name, text)| fs::write(folder.join(name), text))?;
-        #[cfg(unix)]
-        if build.is_none() {
-            fs::set_permissions(folder.join(program), std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
-        }
-        Ok(())
-    };
-    write().map_err(|error| Problem::Write(folder.to_owned(), error))?;
+    super::folder::write(folder, files.iter().copied())?;
     let (folder, build) = (quoted(&folder.display().to_string()), build.map(|line| format!("  {line}\n")));
     let test = format!("{} maelstrom test --challenge 3c --bin {program}", quoted(&myself()));
     let text =

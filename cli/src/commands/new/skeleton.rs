@@ -37,6 +37,7 @@ const SKELETONS: &[(&str, Language, &[Files])] = &[
     ("wal", Language::Rust, &[RUST, RUST_STORE, files!("src/store.rs" = "wal/store.rs")]),
     ("wal", Language::Go, &[GO, files!("main.go" = "go/lines.go", "store.go" = "wal/store.go")]),
     ("wal", Language::Cpp, &[CPP, files!("main.cpp" = "cpp/lines.cpp", "store.hpp" = "wal/store.hpp")]),
+    ("wal", Language::Python, &[files!("node.py" = "wal/wal_node.py")]),
     ("lsm", Language::Rust, &[RUST, RUST_STORE, files!("src/store.rs" = "lsm/store.rs")]),
     ("btree", Language::Rust, &[RUST, RUST_STORE, files!("src/store.rs" = "btree/store.rs")]),
     ("raft", Language::Rust, &[RUST, RUST_NET, RUST_LOG, RUST_SERVICE, RUST_RAFT]),
