@@ -63,7 +63,7 @@ fn empty_skeleton_passes_no_test() {
     let Some(dir) = crate::binaries::dir("labs-empty", &["g++", "go"]) else { return };
     let rust = names(&dir, "labs").into_iter().map(|lab| (lab, "rust"));
     let others = ["wal", "raft"].into_iter().flat_map(|lab| ["go", "c++"].map(|it| (lab.to_owned(), it)));
-    for (lab, language) in rust.chain(others) {
+    for (lab, language) in rust.chain(others).chain([("wal".to_owned(), "python")]) {
         let folder = format!("{lab}-{language}");
         dir.line(&format!("new {folder} --lab {lab} --language {language}")).exits(0);
         // The skeletons in Rust share one build of their dependencies.
@@ -107,6 +107,28 @@ fn store_in_memory_fails_the_second_stage_with_a_hint_and_a_small_run() {
     dir.write("wal/store.go", "package main\nfunc {");
     assert!(grade(&dir, "wal", "wal --junit marks.xml").exits(2).err.contains("`go build -o node` failed"));
     assert!(dir.read("wal/marks.xml").contains("<error"));
+}
+
+#[test]
+fn story_of_an_unsynced_folder_shows_no_flush_of_it_and_a_reply_after_the_write() {
+    let Some(dir) = crate::binaries::dir("labs-python", &[]) else { return };
+    dir.line("new wal --lab wal --language python").exits(0);
+    let open = "self.log = open('log', 'a'); self.pairs = dict(map(json.loads, open('log')))";
+    let write = "print(json.dumps([key, value]), file=self.log, flush=True); os.fsync(self.log)";
+    let solution = dir
+        .read("wal/node.py")
+        .replace("import sys", "import os, sys")
+        .replace("self.pairs: dict[str, str] = {}", open)
+        .replace(r#"raise todo("stage memory: return the key's value")"#, "return self.pairs.get(key)")
+        .replace(
+            r#"raise todo("stage memory: change the map")"#,
+            &format!("{write}; self.pairs[key] = value"),
+        );
+    dir.write("wal/node.py", solution);
+    grade(&dir, "wal", "wal --only memory --seeds 0..1").exits(0);
+    grade(&dir, "wal", "wal --only power-loss --seeds 1..2").exits(1);
+    let story = dir.line("play wal/runs/wal-power-loss.json --allow-commands").out;
+    assert!(story.contains("n1 creates /data/log") && story.contains("n1 later replies"), "{story}");
 }
 
 #[test]

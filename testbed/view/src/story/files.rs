@@ -162,8 +162,10 @@ fn tell_crash(draft: &mut Draft<'_>, who: Address, all: &[Access<'_>], down: Ran
         // The files that a first start creates say nothing.
         let started =
             draft.timeline.notes().find(|(_, it)| it.who == who && matches!(it.detail, Detail::Started(_)));
+        // Seedbed itself flushes a new machine's folders. The program must not seem to have done that.
+        let set_up = before.iter().take_while(|it| draft.timeline.guests.is_some() && it.kind == Kind::Flush);
         let first = before.partition_point(|it| started.is_some_and(|(event, _)| it.event < event));
-        narrate(draft, &who.to_string(), &before[first..], SERVICE_STEPS);
+        narrate(draft, &who.to_string(), &before[first.max(set_up.count())..], SERVICE_STEPS);
     }
     for lost in after.iter().filter(|it| it.kind == Kind::Change(FileChange::Damaged)) {
         let remark = match before.iter().rfind(|it| it.path == lost.path) {
