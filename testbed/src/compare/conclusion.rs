@@ -167,7 +167,7 @@ impl Variants {
             |it: &usize| self.mean("service p50", *it) > gap_millis && self.mean("throughput", *it) < rate;
         (shows_outages && ranked.iter().any(has_gaps)).then(|| {
             format!(
-                "The total outage includes healthy time, because ordinary operations take over {gap_millis} ms. \
+                "The total outage may include healthy time, because ordinary operations take over {gap_millis} ms. \
                  Raise the rate and the number of clients until the throughput exceeds {rate} op/s."
             )
         })
