@@ -48,20 +48,20 @@ These are the calls that an [unmodified program](../guides/binaries.md) can make
 
 ## Emulated
 
-Seedbed answers these from the simulated machine. A test compares each with the real kernel. [The simulated Linux](linux.md) lists what they lack.
+Seedbed answers these from the simulated machine. A test compares each with the real kernel. [The simulated Linux](linux.md) lists their limits.
 
 | Subject | Calls |
 |---|---|
 {emulated}
 ## Native
 
-The real kernel runs these. They take no simulated time, and no trace shows them. An `mmap` of 2 MiB or more is emulated.
+The real kernel runs these. They take no simulated time, and no trace shows them. As an exception, an `mmap` of 2 MiB or more is emulated.
 
 {native}
 
 ## Accepted without effect
 
-These succeed and change nothing. Those on files first check the descriptor.
+These succeed and change nothing. A call with a bad file descriptor still fails.
 
 | Reason | Calls |
 |---|---|
@@ -76,7 +76,7 @@ These always fail. The summary lists them as [not offered](linux.md#gaps).
 ## Effects on the disk
 
 A fault can [wait for a call](faults.md#before-a-system-call) on the node's disk. The sync of a folder counts as `sync-folder`.
-A write with `O_SYNC`, `O_DSYNC`, `RWF_SYNC` or `RWF_DSYNC` is a `write` and then a `sync`. So is such a request of `io_submit`.
+A write with `O_SYNC`, `O_DSYNC`, `RWF_SYNC` or `RWF_DSYNC` counts as a `write` followed by a `sync`, also through `io_submit`.
 
 | `before` | Waits for |
 |---|---|
