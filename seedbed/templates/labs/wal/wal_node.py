@@ -1,4 +1,4 @@
-#!/usr/bin/env python3
+#!/usr/bin/python3
 """A map in memory, and a log of its changes. LAB.md lists the stages."""
 
 import json
