@@ -157,6 +157,8 @@ impl<R: Replica> Audit<R> {
         self.reads.arrives(node, request);
     }
 
+    // Inlined, its large frame would be set up in each step of a run without an audit.
+    #[inline(never)]
     pub(crate) fn stepped(
         &mut self,
         node: NodeId,
