@@ -210,3 +210,14 @@ fn keys_of_built_in_runs_retire_and_are_read_back() {
         assert!(keys.len() > 8 && keys.iter().all(|(_, is_read)| *is_read), "{name}: {keys:?}");
     }
 }
+
+#[test]
+fn exploration_lists_only_the_invariants_that_it_checks() {
+    let dir = TestDir::new("explored-invariants");
+    let listed = |protocol: &str| {
+        let out = dir.line(&format!("explore {protocol} --timers 0 --crashes 0")).exits(0).out;
+        ["log-matching", "leader-completeness", "promises-kept"].map(|name| out.contains(name))
+    };
+    assert_eq!(listed("raft"), [true, true, false]);
+    assert_eq!(listed("multi-paxos"), [false, false, true]);
+}

@@ -52,6 +52,16 @@ impl Invariant {
         Self::Asserts,
     ];
 
+    /// Whether the search checks it for a protocol.
+    pub(crate) fn applies_to<T>(self, protocol: &Profile<T>) -> bool {
+        match self {
+            Self::LogMatching => protocol.log == LogShape::Chain,
+            Self::LeaderCompleteness => protocol.log == LogShape::Chain && protocol.failures.stable_storage,
+            Self::PromisesKept => protocol.log == LogShape::Slots,
+            _ => true,
+        }
+    }
+
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::OneLeader => "one-leader-per-term",
@@ -192,7 +202,7 @@ impl LeaderAndCommitHistory {
         let log = protocol.log;
         // The leader completeness check reads the log from the on-disk journal. Skip the check for protocols that
         // keep their log only in memory, such as Viewstamped Replication.
-        let journal = (log == LogShape::Chain && protocol.failures.stable_storage).then_some(&node_state.log);
+        let journal = Invariant::LeaderCompleteness.applies_to(protocol).then_some(&node_state.log);
         // Check elections before recording the new commits. A new leader need not hold entries that are first committed
         // in this same transition.
         let led = out

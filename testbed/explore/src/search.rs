@@ -109,7 +109,8 @@ fn progress<R: Replica>(checker: &impl Checker<SystemModel<R>>) -> Progress {
 /// The outcome of a search that has neither ended nor found anything.
 fn open_outcome<R: Replica>(checker: &impl Checker<SystemModel<R>>) -> Outcome {
     let (reached, missed) = checker.model().situations();
-    let laws = Invariant::ALL.map(Invariant::name).to_vec();
+    let profile = &checker.model().config.profile;
+    let laws = Invariant::ALL.into_iter().filter(|it| it.applies_to(profile)).map(Invariant::name).collect();
     Outcome { progress: progress(checker), complete: false, laws, reached, missed, found: None }
 }
 
