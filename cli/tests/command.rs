@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 use std::process::{Command, Output, Stdio};
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../");
@@ -380,8 +381,7 @@ fn interrupted_sweep_prints_resume_command() {
         .read_line(&mut said)
         .expect("stderr should be readable");
     assert!(said.starts_with("finding: "), "{said}");
-    let interrupt = Command::new("kill").args(["-INT", &child.id().to_string()]).status();
-    assert!(interrupt.expect("`kill` should start").success());
+    kill_process(Pid::from_child(&child), Signal::INT).expect("the child should get the signal");
     let ran = CommandOutput::from(child.wait_with_output().expect("waiting for the sweep should succeed"))
         .exits(75);
     let (_, done) = ran

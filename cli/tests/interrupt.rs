@@ -4,8 +4,10 @@
 
 use std::fs::{self, File};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
-use std::process::{Child, Command};
+use std::process::Child;
 use std::time::Duration;
+
+use rustix::process::{Pid, Signal, kill_process, kill_process_group};
 
 use crate::binaries::{dir, has};
 use crate::command::{CommandOutput, SCENARIO, TestDir};
@@ -82,23 +84,15 @@ impl<'a> Job<'a> {
 
     /// Signals the whole group, as a terminal does.
     fn ctrl_c(self) -> CommandOutput {
-        let group = format!("-{}", self.process.id());
-        self.signal("-INT", &group)
+        self.signal(Signal::INT, kill_process_group)
     }
 
     fn terminate(self) -> CommandOutput {
-        let process = self.process.id().to_string();
-        self.signal("-TERM", &process)
+        self.signal(Signal::TERM, kill_process)
     }
 
-    fn signal(mut self, signal: &str, target: &str) -> CommandOutput {
-        assert!(
-            Command::new("kill")
-                .args([signal, "--", target])
-                .status()
-                .expect("`kill` should start")
-                .success()
-        );
+    fn signal(mut self, signal: Signal, send: fn(Pid, Signal) -> rustix::io::Result<()>) -> CommandOutput {
+        send(Pid::from_child(&self.process), signal).expect("the child should get the signal");
         let status = eventually("seedbed ends", || self.process.try_wait().ok()?);
         eventually("its children end", || {
             self.children.iter().all(|id| arguments(*id).is_empty()).then_some(())

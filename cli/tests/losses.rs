@@ -1,9 +1,10 @@
 //! Findings survive full disks, shared folders and signals, and lost output is reported.
 
 use std::fs;
-use std::process::{Command, Stdio};
+use std::process::Stdio;
 
 use crate::command::{CommandOutput, IMPOSSIBLE, SCENARIO, TestDir};
+use rustix::process::{Pid, Signal, kill_process};
 
 const FAILING: [&str; 6] = ["sweep", "small.toml", "--seeds", "5..6", "--set", IMPOSSIBLE];
 
@@ -142,8 +143,7 @@ fn sweep_still_reports_its_failures_after_two_sigterms() {
     // Wait for the first finding, so that the signal arrives while the sweep is running.
     err.read_line(&mut String::new()).expect("stderr should be readable");
     for _ in 0..2 {
-        let killed = Command::new("kill").args(["-TERM", &child.id().to_string()]).status();
-        assert!(killed.expect("`kill` should start").success());
+        kill_process(Pid::from_child(&child), Signal::TERM).expect("the child should get the signal");
     }
     let rest: Vec<String> = err.lines().map(|line| line.expect("stderr should be readable")).collect();
     let ran = CommandOutput::from(child.wait_with_output().expect("waiting for the sweep should succeed"))

@@ -4,6 +4,7 @@ use std::fs;
 use std::io::{BufRead, BufReader};
 use std::process::{Child, Command, Stdio};
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::{Value, json};
 
 use crate::command::{CommandOutput, TestDir};
@@ -29,7 +30,7 @@ fn start(place: &TestDir, line: &str) -> Child {
 }
 
 /// Signals the child once `folder` holds more than `lines` lines. So the timing depends on progress, not on a clock.
-fn signal_after(child: &mut Child, place: &TestDir, folder: &str, lines: usize, signal: &str) {
+fn signal_after(child: &mut Child, place: &TestDir, folder: &str, lines: usize, signal: Signal) {
     while lines_in(place, folder) <= lines {
         assert_eq!(
             child.try_wait().expect("polling the child should succeed"),
@@ -38,13 +39,7 @@ fn signal_after(child: &mut Child, place: &TestDir, folder: &str, lines: usize, 
         );
         std::thread::yield_now();
     }
-    assert!(
-        Command::new("kill")
-            .args([signal, &child.id().to_string()])
-            .status()
-            .expect("`kill` should start")
-            .success()
-    );
+    kill_process(Pid::from_child(child), signal).expect("the child should get the signal");
 }
 
 fn lines_in(place: &TestDir, folder: &str) -> usize {
@@ -174,7 +169,7 @@ fn submit_command_schedules_only_unfinished_shards() {
 fn killed_shard_process_leaves_no_result_file() {
     let place = TestDir::new("killed-shard");
     place.line("sweep plan small.toml --seeds 0..200 --out r").exits(0);
-    for (signal, code) in [("-TERM", Some(75)), ("-KILL", None)] {
+    for (signal, code) in [(Signal::TERM, Some(75)), (Signal::KILL, None)] {
         let mut child = start(&place, "sweep shard r --index 0 --jobs 1");
         signal_after(&mut child, &place, "r/rows/.drafts", 0, signal);
         assert_eq!(child.wait().expect("waiting for the child should succeed").code(), code);
@@ -192,7 +187,7 @@ fn sweep_resumed_twenty_times_equals_uninterrupted_sweep() {
         // The seed range has no end, so the sweep cannot finish before the signal arrives.
         let mut child = start(&place, "sweep flaky.toml small.toml --seeds 0.. --jobs 2 --resume");
         let (signal, code) =
-            [("-INT", Some(75)), ("-TERM", Some(75)), ("-KILL", None)][usize::from(round % 3)];
+            [(Signal::INT, Some(75)), (Signal::TERM, Some(75)), (Signal::KILL, None)][usize::from(round % 3)];
         let lines = lines_in(&place, "runs/known") + crc32c::crc32c(&[round]) as usize % 16;
         signal_after(&mut child, &place, "runs/known", lines, signal);
         assert_eq!(child.wait().expect("waiting for the child should succeed").code(), code);
@@ -217,7 +212,7 @@ fn json_events_stream_while_the_sweep_runs() {
     let mut next = |name: &str| events.find(|event| event["event"] == name).expect(name);
     next("start");
     let (finding, progress) = (next("finding"), next("progress"));
-    signal_after(&mut child, &place, "runs/known", 0, "-TERM");
+    signal_after(&mut child, &place, "runs/known", 0, Signal::TERM);
     assert_eq!(
         next("end")["go_on"],
         "seedbed sweep flaky.toml --seeds 0.. --jobs 1 --out runs --resume --json=lines"
