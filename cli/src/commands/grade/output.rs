@@ -17,8 +17,9 @@ use crate::text::{command_line, counted, myself, one_line};
 use crate::wrap::wrapped;
 use crate::xml::XmlElement;
 
-/// The most lines of evidence that the text shows for a failure. The report has all.
-const EVIDENCE_MAX: usize = 8;
+/// The text shows this many lines from the two ends of a failure's evidence. The report has all.
+const FIRST_LINES: usize = 8;
+const LAST_LINES: usize = 3;
 
 /// The hint for a run that a limit has ended. The test's own hint would mislead.
 const RUNAWAY_HINT: &str = "Look for an endless loop, and for messages that multiply or grow without bound.";
@@ -66,12 +67,16 @@ impl TestFailure {
 
     fn text(&self, test: &LabTest) -> String {
         let mut lines = vec![wrapped(&format!("  {:<8}", format!("seed {} ", self.seed)), &self.message())];
-        let evidence = Vec::from_iter(self.evidence().iter().filter(|line| !line.trim().is_empty()));
-        for line in evidence.iter().take(EVIDENCE_MAX) {
+        let mut evidence = Vec::from_iter(self.evidence().iter().map(String::as_str));
+        evidence.retain(|line| !line.trim().is_empty());
+        // Rust and Go name an error in its first lines, and Python in its last.
+        if evidence.len() > FIRST_LINES + LAST_LINES {
+            evidence.splice(FIRST_LINES..evidence.len() - LAST_LINES, ["(the report has more)"]);
+        }
+        for line in evidence {
             let words = line.trim_start_matches(' ');
             lines.push(wrapped(&" ".repeat(10 + line.len() - words.len()), &plain(&one_line(words))));
         }
-        lines.extend((evidence.len() > EVIDENCE_MAX).then(|| format!("{:10}(the report has more)", "")));
         lines.push(wrapped("  hint    ", self.hint(test)));
         lines.extend(self.saved.iter().map(|saved| format!("  report  {}", saved.report.display())));
         lines.push(format!("  steps   {}\n", self.command()));
