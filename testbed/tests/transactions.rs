@@ -94,7 +94,7 @@ const PLANTED: [(Bug, &str, Option<&str>, u64, &str); 14] = [
     (Bug::EpochNotChecked, SWARM, Some("raft-lsm"), 1, "bank"),
     (Bug::OldOwnerWrites, SWARM, Some("raft-lsm"), 4, "bank"),
     (Bug::MaxTsNotReplicated, "percolator/readers.toml", None, 26, "isolation/incompatible order"),
-    (Bug::SafepointOfNow, "percolator/upkeep.toml", Some("raft"), 40, "bank"),
+    (Bug::SafepointOfNow, "percolator/upkeep.toml", Some("raft"), 3, "bank"),
     (Bug::LeadersNotBalanced, "percolator/upkeep.toml", Some("raft"), 0, "expect/leaders-are-even"),
     (Bug::CollectedBeforeResolved, "percolator/garbage.toml", None, 3, "isolation/G0"),
     (Bug::CommitWithoutLock, SWARM, Some("raft-lsm"), 9, "isolation/G-single"),
@@ -149,7 +149,7 @@ fn checking_an_exported_history_finds_the_same_anomaly_as_the_run() {
         );
     };
     violation(Bug::RollbackCollapsed, COURSE, Some("commit-primary-failure"), 12);
-    violation(Bug::CommitBelowRead, SWARM, Some("raft-lsm"), 37);
+    violation(Bug::CommitBelowRead, SWARM, Some("raft-lsm"), 25);
 }
 
 #[test]
