@@ -34,7 +34,12 @@ interrupt etcd INT 75
 interrupt sqlite KILL 137
 "${seedbed[@]}" shelf install sqlite etcd zookeeper
 
-for system in sqlite etcd zookeeper; do
+for system in sqlite etcd; do
     "${seedbed[@]}" shelf | grep "^$system .* yes "
     "${seedbed[@]}" sweep "real/$system" --seeds 0..2 --jobs 1
 done
+
+"${seedbed[@]}" shelf | grep "^zookeeper .* yes "
+"${seedbed[@]}" sweep real/zookeeper --skip-name network --seeds 0..2 --jobs 1
+# A known bug ends many runs of this row, and a row without a passing run is inconclusive.
+"${seedbed[@]}" sweep real/zookeeper --row network --seeds 0..10
