@@ -119,6 +119,38 @@ fault = [{ kind = "crash", at = "1s", restart-after = "1ms" }, { kind = "crash",
 }
 
 #[test]
+fn undone_rename_is_not_called_a_creation_or_a_removal() {
+    let Some(dir) = dir("rename", &[]) else { return };
+    // The first life replaces a file without a sync of its folder. A life that finds the old file gives a wrong answer.
+    let store = r#"
+import os, sys
+is_back = os.path.exists("started") and open("state").read() == "old"
+if not os.path.exists("started"):
+    open("started", "w"); open("link", "w"); os.link("link", "second"); os.sync(); os.unlink("second")
+    new = open("next", "w")
+    if sys.argv[1] == "synced": os.sync()
+    os.rename("next", "state")
+for line in sys.stdin: print('{"type": "ok", "value": %s}' % ('"wrong"' if is_back else "null"), flush=True)"#;
+    dir.write("rename.py", store);
+    let scenario = r#"
+name = "rename"
+cluster = { nodes = 1, clients = 1, command = "/usr/bin/python3 rename.py {name-is}", files = { state = "old" }, client = {} }
+workload = [{ rate = 20.0, mix = { get = 1.0 } }]
+budget = { time = "2s" }
+fault = [{ kind = "crash", at = "1s", restart-after = "1ms" }]"#;
+    dir.write("rename.toml", scenario);
+    let outputs = |name_is: &str| -> String {
+        let line = |seed| format!("run rename.toml --seed {seed} --set cluster.options.name-is={name_is}");
+        (0..8).map(|seed| dir.line(&line(seed)).out).collect()
+    };
+    has(&outputs("synced"), &["n1 had renamed /data/next to /data/state the old name was back"]);
+    let unsynced = outputs("unsynced");
+    has(&unsynced, &["n1 had replaced /data/state with a new file the old file was back"]);
+    has(&unsynced, &["n1 had removed or renamed /data/second that name was back"]);
+    assert!(!unsynced.contains("had created /data/state"), "{unsynced}");
+}
+
+#[test]
 fn disk_error_excuses_an_exit_but_not_a_restart_that_fails() {
     let Some(dir) = dir("failed-restart", &[]) else { return };
     let run = |at_start: &str| {

@@ -274,15 +274,22 @@ impl WriteLedger {
                 }
             }
         }
+        let after_loss = format!("after {node} lost power at {at}");
         // A file vanishes whole if its name was not synced.
         let holder = if self.is_ext4 { "its file or its folder" } else { "its folder" };
         for file in ledger.paths.keys().filter(|file| entry_of(disk, **file).is_none()) {
-            let sentences = [
-                format!("{node} had created {}", path(file)),
-                format!(
-                    "that name was gone after {node} lost power at {at}: a new name needs an fsync of {holder}"
-                ),
-            ];
+            // The name still exists if the vanished file had replaced an older one.
+            let sentences = if file_at(disk, &ledger.paths[file]).is_some() {
+                [
+                    format!("{node} had replaced {} with a new file", path(file)),
+                    format!("the old file was back {after_loss}: a replacement needs an fsync of its folder"),
+                ]
+            } else {
+                [
+                    format!("{node} had created {}", path(file)),
+                    format!("that name was gone {after_loss}: a new name needs an fsync of {holder}"),
+                ]
+            };
             let labels = self
                 .values
                 .iter()
@@ -299,13 +306,20 @@ impl WriteLedger {
             }));
         }
         // A power loss can restore a deleted rollback journal, which undoes a commit.
-        for DiskEntry { path, .. } in disk.iter().filter(|entry| !ledger.names.contains(&entry.path)) {
-            let sentences = [
-                format!("{node} had removed or renamed {}", shown(path)),
-                format!(
-                    "that name was back after {node} lost power at {at}: a removal needs an fsync of its folder"
-                ),
-            ];
+        for DiskEntry { path, file, .. } in disk.iter().filter(|entry| !ledger.names.contains(&entry.path)) {
+            let file = file.as_ref().map(sim::FileView::id);
+            let last_name = file.and_then(|file| ledger.paths.get(&file));
+            let sentences = match last_name {
+                // A file that still has its last name has only regained a second link.
+                Some(last_name) if file_at(disk, last_name) != file => [
+                    format!("{node} had renamed {} to {}", shown(path), shown(last_name)),
+                    format!("the old name was back {after_loss}: a rename needs an fsync of its folder"),
+                ],
+                _ => [
+                    format!("{node} had removed or renamed {}", shown(path)),
+                    format!("that name was back {after_loss}: a removal needs an fsync of its folder"),
+                ],
+            };
             let data = data_loss(node, at, LossCause::UnsyncedRemoval, Some(shown(path)));
             self.losses.push(Loss { data, label: None, sentences });
         }
@@ -377,6 +391,11 @@ fn shown(stored: &str) -> String {
 
 fn entry_of(disk: &[DiskEntry], file: u64) -> Option<&sim::FileView> {
     disk.iter().filter_map(|entry| entry.file.as_ref()).find(|view| view.id() == file)
+}
+
+/// The id of the file with this stored path.
+fn file_at(disk: &[DiskEntry], path: &str) -> Option<u64> {
+    disk.iter().find(|entry| &*entry.path == path)?.file.as_ref().map(sim::FileView::id)
 }
 
 fn holds(disk: &[DiskEntry], file: u64, (offset, bytes): &(u64, Vec<u8>)) -> bool {
