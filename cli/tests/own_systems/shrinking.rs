@@ -40,6 +40,32 @@ fn a_fault_that_harms_only_late_gives_way_to_one_that_harms_early() {
 }
 
 #[test]
+fn a_pause_that_harms_only_once_it_ends_is_shortened() {
+    let keys = r#"service.a = { command = "/usr/bin/python3 late.py", ready = { port = 80 } }
+        test = { run = "/usr/bin/python3 reader.py", history = "counter" }
+        fault = [{ kind = 'pause', target = 'a-1', at = '150ms', for = '3s', clock = 'runs' }]"#;
+    let Some(dir) = scenario("shrink-pause", keys) else { return };
+    // The counter is always 0, but a slow answer says 1.
+    let server = r#"
+import socket, time
+server = socket.create_server(("", 80))
+while True:
+    connection, _ = server.accept()
+    start = time.monotonic()
+    time.sleep(0.1)
+    connection.send(b"1" if time.monotonic() - start > 0.35 else b"0")"#;
+    let reader = r#"
+import socket
+while True:
+    print('{"type": "invoke", "f": "read"}')
+    print('{"type": "ok", "value": %d}' % int(socket.create_connection(("a", 80)).recv(1)))"#;
+    dir.write("late.py", server);
+    dir.write("reader.py", reader);
+    let shrunk = dir.line("shrink s.toml --set budget.time=4s --json").exits(1).json();
+    assert!(shrunk["after"]["time"].as_u64() < Some(1_000_000_000), "{shrunk}");
+}
+
+#[test]
 fn a_lost_write_keeps_only_the_operations_of_its_finding() {
     let Some(dir) = dir("shrink-lost-write", &["redis-server"]) else { return };
     let lossy =

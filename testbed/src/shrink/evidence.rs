@@ -9,7 +9,7 @@ use contract::Time;
 
 use super::Size;
 use super::cut::ending;
-use super::fault_reductions::{as_struck, briefest};
+use super::fault_reductions::{as_struck, briefest, shortened};
 use super::miniature::miniatures;
 use super::moves::SLACK;
 use super::reductions::{plainest, reductions};
@@ -35,6 +35,7 @@ impl ShrinkSearch<'_> {
         self.draw_miniatures(MINIATURES_MAX / 4);
         self.cut_faults_by_moving(&concrete.schedule);
         self.cut_end();
+        self.shorten_faults();
         self.move_faults_forward();
         self.replace_late_faults(&concrete.schedule);
         self.cut_operations();
@@ -86,6 +87,24 @@ impl ShrinkSearch<'_> {
         let from = last_strike(&spec).unwrap_or(Time::ZERO);
         let ends = [1, 100, 400, 800, 1_600, 3_200].map(|millis| from + Duration::from_millis(millis));
         self.first(ends.into_iter().filter(|end| *end < spec.until).map(|end| ending(&spec, end)));
+    }
+
+    /// Shortens the faults and the load together. A fault may show its harm only once it ends, as a pause does.
+    /// A shorter fault alone would leave time for more operations, and so would not count as progress.
+    fn shorten_faults(&mut self) {
+        let spec = self.best.spec.clone();
+        let Some(from) = last_strike(&spec) else { return };
+        let mut candidates = Vec::new();
+        for length in [100, 200, 400, 800, 1_600].map(Duration::from_millis) {
+            let short = shortened(&spec, length);
+            let end = from + length + SLACK;
+            if short != spec && end < spec.until {
+                candidates.push(ending(&short, end));
+            }
+        }
+        if self.first(candidates).is_some() {
+            self.cut_aftermath();
+        }
     }
 
     pub(super) fn cut_faults(&mut self) {

@@ -66,11 +66,16 @@ fn rounded(spec: &RunSpec, index: usize) -> RunSpec {
 
 /// The spec in which each fault ends at once.
 pub(super) fn briefest(spec: &RunSpec) -> RunSpec {
-    let mut brief = spec.clone();
-    for lasts in brief.faults_mut().filter_map(|fault| fault.action.lasts.as_mut()) {
-        *lasts = Draw::Fixed(lasts.max().min(SHORT));
+    shortened(spec, SHORT)
+}
+
+/// The spec in which no fault lasts longer than `most`.
+pub(super) fn shortened(spec: &RunSpec, most: Duration) -> RunSpec {
+    let mut short = spec.clone();
+    for lasts in short.faults_mut().filter_map(|fault| fault.action.lasts.as_mut()) {
+        *lasts = Draw::Fixed(lasts.max().min(most));
     }
-    brief
+    short
 }
 
 /// The spec in which each fault, and the load, lasts longer.
