@@ -100,7 +100,7 @@ enum Chore {
         /// With `failures`: the CPU time of both programs together.
         #[arg(long, default_value_t = 45)]
         minutes: u64,
-        /// With `bugs`, or `world` against a commit: only rows with this in their names.
+        /// With `bugs`, `failures`, or `world` against a commit: only rows with this in their names.
         #[arg(long, value_name = "TEXT")]
         only: Vec<String>,
     },
@@ -195,7 +195,7 @@ fn main() -> ExitCode {
                 bench::Suite::World if against.is_some() => against::runs::run(root, other, runs, &only),
                 #[cfg(target_os = "linux")]
                 bench::Suite::Failures => {
-                    against::failures::run(root, against.as_deref().unwrap_or("HEAD"), minutes)
+                    against::failures::run(root, against.as_deref().unwrap_or("HEAD"), minutes, &only)
                 }
                 _ if against.is_some() => {
                     Err(std::io::Error::other("`--against` goes with `world`, `bugs`, `failures` or `build`"))

@@ -79,11 +79,15 @@ impl fmt::Display for Trial {
 }
 
 /// Tries as many ranges of fresh seeds as fit into `minutes` of CPU time, and at least one. Both programs get the same.
-pub(crate) fn run(root: &Path, other: &str, minutes: u64) -> io::Result<()> {
+pub(crate) fn run(root: &Path, other: &str, minutes: u64, only: &[String]) -> io::Result<()> {
     let old = program_of(root, other)?;
     let new = build(root)?;
     let scratch = tempfile::tempdir_in(root.join("target"))?;
-    let cases = cases(root, &new, scratch.path())?;
+    let mut cases = cases(root, &new, scratch.path())?;
+    cases.retain(|case| only.is_empty() || only.iter().any(|part| case.name.contains(part)));
+    if cases.is_empty() {
+        return Err(io::Error::other("no case has such a name; docs/results/measurements.md lists them"));
+    }
     println!("CPU seconds of the sweep + the shrinking\n");
     println!(
         "| case | first seed | {other} | its result | this tree | its result | ratio |\n|---|---|---|---|---|---|---|"
