@@ -5,9 +5,13 @@
 use std::fs::{self, File};
 use std::os::unix::process::{CommandExt, ExitStatusExt};
 use std::process::Child;
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
+use signal_hook::consts::SIGINT;
+use signal_hook::flag::register_conditional_default;
 
 use crate::binaries::{dir, has};
 use crate::command::{CommandOutput, SCENARIO, TestDir};
@@ -47,6 +51,15 @@ const USER_TICKS: usize = 14;
 /// It is empty once the process has ended.
 fn arguments(process: u32) -> String {
     fs::read_to_string(format!("/proc/{process}/cmdline")).unwrap_or_default()
+}
+
+/// Gives later children the default action of SIGINT.
+///
+/// A script that starts the tests with `&` makes them ignore that signal. A child inherits an ignored signal, but a
+/// handled one returns to its default (execve(2)).
+fn restore_default_interrupt() {
+    let always = Arc::new(AtomicBool::new(true));
+    register_conditional_default(SIGINT, always).expect("the SIGINT handler should install");
 }
 
 /// A command in a process group of its own, as a shell starts it.
@@ -168,6 +181,8 @@ fn other_commands_count_no_cancelled_run() {
     }
     let compare = "compare endless.toml --vary net.loss=0,0.1 --report r.html --csv r.csv --json";
     has(&interrupted(compare).exits(75).err, &["interrupted after 0 seeds"]);
+    // `run` has no handler of its own.
+    restore_default_interrupt();
     interrupted("run endless.toml").exits(130);
 }
 
