@@ -47,13 +47,13 @@ section! {
         "setup-within" setup_within: Option<Duration>,
         /// Your own test of the services or the cluster.
         "test" test: Option<WithSpan<Test>>,
-        /// Commands of the operator, by their names. Faults and swarms run them.
+        /// Defines an administrative command, such as a failover, that Seedbed injects like a fault.
         "operator" operators: TextTable<Operator> = "{}",
         /// Storage engine settings.
         "engine" engine: Engine = "{}",
-        /// A transactional store over several replica groups. Without it, servers hold a single key-value store.
+        /// Runs a transactional store over several replica groups. The default is a single key-value store.
         "transactions" transactions: Option<WithSpan<Transactions>>,
-        /// Places each group of the transactional store on three of the servers.
+        /// Adds a scheduler, which assigns each replica group of the transactional store to three servers.
         "placement" placement: Option<WithSpan<Placement>>,
         /// Settings for nodes that speak Maelstrom's protocol.
         "maelstrom" maelstrom: WithSpan<Maelstrom> = "{}",
@@ -63,9 +63,9 @@ section! {
         "disk" disk: Disk = "{}",
         /// Clock skew and drift.
         "clock" clock: Clock = "{}",
-        /// CPU cost of messages, which is zero by default, and the size of a Linux program's machine.
+        /// Sets the CPU time that messages cost. For Linux programs, it also sets each machine's cores and memory.
         "cpu" cpu: Cpu = "{}",
-        /// One machine for all nodes and clients. Without it, each has a machine of its own.
+        /// Puts all nodes and clients on one shared machine. By default each has its own.
         "machine" machine: Option<WithSpan<Machine>>,
         /// The client workloads. By default there is one, with default settings.
         "workload" workloads: Vec<WithSpan<Workload>> = "[{}]",
@@ -150,7 +150,7 @@ section! {
         "install" install: Option<WithSpan<String>>,
         /// A system of `seedbed shelf`, as `NAME` or `NAME@VERSION`. Its programs come before the `PATH`, here and in services.
         "shelf" shelf: Option<WithSpan<String>>,
-        /// How clients talk to a Linux program. With `speaks = "postgres"` and no command, the built-in servers answer SQL.
+        /// Sets how clients talk to a Linux program. `speaks = "postgres"` also works with the built-in servers.
         "client" client: Option<WithSpan<Client>>,
         /// Patterns for the output of Linux programs.
         "output" output: Option<WithSpan<Output>>,
@@ -497,9 +497,9 @@ section! {
         "stability" stability: bool = "false",
         /// Whether to add the monitors of the audit. They assume quorums that are majorities.
         "audit" audit: bool = "false",
-        /// Budgets per operation, from `seedbed budget`. They lapse if `--set` changes the scenario.
+        /// Limits the work per operation, as `seedbed budget` suggests. Ignored if `--set` changes the scenario.
         "cost" cost: Cost = "{}",
-        /// Claims, each with the share of runs in which it holds, from `seedbed budget`. They lapse like the budgets.
+        /// Claims, each with the share of runs in which it holds, from `seedbed budget`. Ignored after `--set`.
         #[schemars(with = "TextTable<f64>")]
         "usual" usual: UsualClaims = "{}",
     }

@@ -57,7 +57,7 @@ section! {
         "aliases" aliases: Option<OneOrMany>,
         /// The IPv4 address of its only replica.
         "address" address: Option<Text>,
-        /// When a replica is ready. By default when its process has stayed up for 100ms.
+        /// Defines the readiness check. By default a replica is ready once its process has stayed up for 100ms.
         "ready" ready: Option<WithSpan<Readiness>>,
         /// With `false`, the health check of its image is not the default of `ready`.
         "health-check" has_health_check: Option<WithSpan<bool>>,
