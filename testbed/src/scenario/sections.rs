@@ -51,7 +51,7 @@ section! {
         "operator" operators: TextTable<Operator> = "{}",
         /// Storage engine settings.
         "engine" engine: Engine = "{}",
-        /// Runs a transactional store over several replica groups. The default is a single key-value store.
+        /// Runs a transactional store over several replica groups, in place of the usual key-value store.
         "transactions" transactions: Option<WithSpan<Transactions>>,
         /// Adds a scheduler, which assigns each replica group of the transactional store to three servers.
         "placement" placement: Option<WithSpan<Placement>>,
@@ -497,7 +497,7 @@ section! {
         "stability" stability: bool = "false",
         /// Whether to add the monitors of the audit. They assume quorums that are majorities.
         "audit" audit: bool = "false",
-        /// Limits the work per operation, as `seedbed budget` suggests. Ignored if `--set` changes the scenario.
+        /// Limits the cost of an operation. `seedbed budget` proposes values. Ignored if `--set` changes the scenario.
         "cost" cost: Cost = "{}",
         /// Claims, each with the share of runs in which it holds, from `seedbed budget`. Ignored after `--set`.
         #[schemars(with = "TextTable<f64>")]
