@@ -1,11 +1,11 @@
 //! Unmodified programs as nodes.
 
-use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use serde_json::Value;
 
 use crate::command::TestDir;
+use crate::tools;
 
 const STORE: &str = r#"
 name = "store"
@@ -26,8 +26,7 @@ on = 1
 time = "4s"
 "#;
 
-/// A folder with the store and its scenario. Without a program or ptrace a test says so and passes, unless
-/// `SEEDBED_SKIP_NONE` is set.
+/// A folder with the store and its scenario. Without one of the programs or ptrace, the test is skipped.
 pub(crate) fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
     let dir = TestDir::new(name);
     let missing = programs
@@ -36,8 +35,7 @@ pub(crate) fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
         .find(|it| Command::new(it).arg("--version").output().is_err());
     let doctor = || Some(dir.line("doctor")).filter(|doctor| doctor.code != 0).map(|doctor| doctor.out);
     if let Some(why) = missing.map(|program| format!("{program} is not installed")).or_else(doctor) {
-        assert!(std::env::var_os("SEEDBED_SKIP_NONE").is_none(), "{why}");
-        let _ = writeln!(std::io::stderr(), "skipped: {why}");
+        tools::skip(&why);
         return None;
     }
     dir.write("store.py", include_str!("store.py"));

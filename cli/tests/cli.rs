@@ -61,6 +61,8 @@ mod stories;
 #[cfg(unix)]
 mod submit;
 mod terminal;
+#[cfg(target_os = "linux")]
+mod tools;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod vacuity;
 mod verdicts;

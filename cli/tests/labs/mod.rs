@@ -6,7 +6,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::command::{CommandOutput, TestDir};
-use crate::maelstrom::{build, script};
+use crate::maelstrom::{build, has_nlohmann_json, script};
 
 fn names(dir: &TestDir, what: &str) -> Vec<String> {
     let listed = dir.run(&["list", what]).exits(0).out;
@@ -60,6 +60,9 @@ fn each_planted_bug_loses_a_mark_or_has_a_reason() {
 
 #[test]
 fn empty_skeleton_passes_no_test() {
+    if !has_nlohmann_json() {
+        return;
+    }
     let Some(dir) = crate::binaries::dir("labs-empty", &["g++", "go"]) else { return };
     let rust = names(&dir, "labs").into_iter().map(|lab| (lab, "rust"));
     let others = ["wal", "raft"].into_iter().flat_map(|lab| ["go", "c++"].map(|it| (lab.to_owned(), it)));

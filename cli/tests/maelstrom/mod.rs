@@ -5,6 +5,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::process::Command;
 
 use crate::command::{CommandOutput, TestDir};
+use crate::tools::has_tool;
 
 /// A folder with the Python starter as `starter/node.py`, and with `services.py`.
 fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
@@ -31,8 +32,16 @@ pub(crate) fn build(dir: &TestDir, folder: &str, command: &str) {
     CommandOutput::from(shell.output().expect("sh should start")).exits(0);
 }
 
+/// The templates in C++ include this library.
+pub(crate) fn has_nlohmann_json() -> bool {
+    has_tool("nlohmann/json", "g++", &["-M", "-include", "nlohmann/json.hpp", "-x", "c++", "/dev/null"])
+}
+
 #[test]
 fn starter_of_each_language_passes_under_partitions_and_repeats() {
+    if !has_nlohmann_json() {
+        return;
+    }
     let Some(dir) = dir("maelstrom-starters", &["g++", "go"]) else { return };
     for language in ["go", "c++", "python", "rust"] {
         let printed = dir.line(&format!("new {language} --node {language}")).exits(0).out;

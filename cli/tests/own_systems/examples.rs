@@ -4,6 +4,7 @@ use std::process::Command;
 
 use crate::binaries::{dir, has};
 use crate::command::{CommandOutput, TestDir};
+use crate::tools;
 
 /// Debian's Python comes first, because it has the packages that the checks install.
 fn line(dir: &TestDir, line: &str) -> CommandOutput {
@@ -22,7 +23,10 @@ fn fails_until_fixed(dir: &TestDir, service: &str, fault: &str, finding: &str) {
 
 #[test]
 fn double_payment() {
-    let Some(dir) = dir("example-payment", &["pgbench"]) else { return };
+    if !tools::has_postgres() || !tools::has_psycopg() {
+        return;
+    }
+    let Some(dir) = dir("example-payment", &[]) else { return };
     dir.line("new app --from examples/double-payment").exits(0);
     let fault = "kind='slow-link',target='db',every='1s',for='900ms',by='60ms'";
     fails_until_fixed(&dir, "api", fault, "charged twice");

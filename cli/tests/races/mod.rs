@@ -13,9 +13,10 @@ const TWIN_SEEDS: u32 = 8;
 
 /// A folder with one of this module's programs, and with `scenario.toml` for it.
 pub(crate) fn build(test: &str, program: &str) -> Option<TestDir> {
-    let dir = dir(&format!("race-{test}-{program}"), &["g++"])?;
-    let script = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/races/build.sh");
-    let status = Command::new("bash").arg(script).arg(program).current_dir(&dir.0).status();
+    let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/races");
+    let compiler = if sources.join(format!("{program}.go")).exists() { "go" } else { "g++" };
+    let dir = dir(&format!("race-{test}-{program}"), &[compiler])?;
+    let status = Command::new("bash").arg(sources.join("build.sh")).arg(program).current_dir(&dir.0).status();
     assert!(status.expect("bash should start").success(), "{program} should build");
     dir.write("scenario.toml", dir.read("scenario.toml").replace("\"unlocked\"", &format!("\"{program}\"")));
     Some(dir)

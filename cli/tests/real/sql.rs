@@ -3,7 +3,6 @@
 #[path = "../../../sql/tests/generator.rs"]
 mod generator;
 
-use std::io::Write;
 use std::process::{Command, Stdio};
 
 use contract::NodeId;
@@ -11,16 +10,7 @@ use contract::NodeId;
 use self::generator::{Generator, Query};
 use super::{N1, TestCluster, eventually};
 use crate::command::CommandOutput;
-
-/// Whether a command succeeds. If not, its test says so and passes, unless `SEEDBED_SKIP_NONE` is set.
-fn is_installed(program: &str, arguments: &[&str]) -> bool {
-    let is_there = Command::new(program).args(arguments).output().is_ok_and(|it| it.status.success());
-    assert!(is_there || std::env::var_os("SEEDBED_SKIP_NONE").is_none(), "{program} {arguments:?} fails");
-    if !is_there {
-        let _ = writeln!(std::io::stderr(), "skipped: {program} {arguments:?} fails");
-    }
-    is_there
-}
+use crate::tools;
 
 impl TestCluster {
     fn postgres(&self, node: NodeId, program: &str, arguments: &[&str]) -> Command {
@@ -110,7 +100,7 @@ fn compare_stores(servers: &TestCluster, statements: &[String], seed: u64) {
 
 #[test]
 fn balances_of_pgbench_agree_after_the_leader_is_killed() {
-    if !is_installed("pgbench", &["--version"]) {
+    if !tools::has_postgres() {
         return;
     }
     let mut servers = TestCluster::start("sql-pgbench", 3, "--sql");
@@ -133,7 +123,7 @@ fn balances_of_pgbench_agree_after_the_leader_is_killed() {
 
 #[test]
 fn psycopg_passes_values_of_each_type() {
-    if !is_installed("/usr/bin/python3", &["-c", "import psycopg"]) {
+    if !tools::has_psycopg() {
         return;
     }
     let servers = TestCluster::start("sql-psycopg", 3, "--sql");
