@@ -66,7 +66,7 @@ pub struct Package {
 pub enum Registry {
     /// conda-forge.
     CondaForge,
-    /// crates.io.
+    /// Cargo's registry.
     Crates,
     /// Debian's archive.
     Debian,
@@ -143,7 +143,7 @@ impl fmt::Display for Registry {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.pad(match self {
             Self::CondaForge => "conda-forge",
-            Self::Crates => "crates.io",
+            Self::Crates => "Cargo",
             Self::Debian => "Debian",
             Self::Pypi => "PyPI",
         })
