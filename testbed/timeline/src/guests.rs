@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
+use std::path::PathBuf;
 use std::rc::Rc;
 
 use contract::{Bytes, NodeId, StreamId, Time};
@@ -17,6 +18,8 @@ pub struct GuestRecord {
     pub messages: BTreeMap<u64, GuestMessage>,
     /// The latest path of each file by its number, without the first slash.
     pub paths: BTreeMap<(NodeId, u64), Rc<String>>,
+    /// Turns a path of a disk into the one that its node sees. Without it, the two are the same.
+    pub path_on_node: Option<fn(&str) -> PathBuf>,
     /// The possible causes of the failure.
     pub clues: Vec<Clue>,
     files: VecDeque<FileUse>,

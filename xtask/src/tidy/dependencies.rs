@@ -25,7 +25,13 @@ const ALLOWED: &[(&str, &[&str])] = &[
     ("node", &["contract", "host", "storage"]),
     ("timeline", &["contract", "checker"]),
     ("view", &["contract", "timeline"]),
-    ("run", &["bundle", "contract", "sim", "program", "process", "checker", "timeline"]),
+    ("harness", &["bundle", "contract", "sim", "program", "checker", "timeline"]),
+    ("programs", &["contract", "sim", "program", "checker", "timeline", "harness"]),
+    (
+        "services",
+        &["bundle", "contract", "sim", "program", "process", "checker", "timeline", "harness", "programs"],
+    ),
+    ("run", &["harness", "programs", "services"]),
     (
         "script",
         &[

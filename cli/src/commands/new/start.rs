@@ -55,7 +55,7 @@ const RESERVED_NAMES: &str = "seedbed test core std alloc proc_macro proc-macro 
 
 /// The packages on the hot path of a run or an exploration. Cargo warns about a name that the lock file lacks. The
 /// feature `cli` brings all of these into the lock file, even while it is off.
-const HOT_PACKAGES: [&str; 19] = [
+const HOT_PACKAGES: [&str; 21] = [
     "crc32c",
     "itoa",
     "libm",
@@ -66,12 +66,14 @@ const HOT_PACKAGES: [&str; 19] = [
     "seedbed-checker",
     "seedbed-contract",
     "seedbed-explore",
+    "seedbed-harness",
     "seedbed-host",
     "seedbed-node",
     "seedbed-program",
+    "seedbed-programs",
     "seedbed-protocols",
-    "seedbed-run",
     "seedbed-runner",
+    "seedbed-services",
     "seedbed-sim",
     "seedbed-storage",
     "seedbed-transaction",

@@ -1,0 +1,584 @@
+//! The event loop and the verdict of a run, for any system under test.
+
+pub(crate) mod context;
+mod expectations;
+mod liveness;
+mod phases;
+pub(crate) mod recording;
+pub(crate) mod system;
+pub(crate) mod vacuity;
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::hash::Hash;
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use contract::{Address, ClientId, GroupId, LogShape, NodeId, Replica, Time, WireSize};
+use program::{Activity, WatchedRun};
+use sim::{Event, World, WorldConfig};
+use timeline::Recorder;
+
+use self::context::{RunContext, RunResult};
+use self::expectations::MetricSnapshots;
+use self::system::SystemUnderTest;
+use crate::client::{FINAL, needs_overtime};
+use crate::history::judge::HistoryCheck;
+use crate::history::records::{Records, SharedRecords};
+use crate::measure::Sample;
+use crate::measure::counts::Operations;
+use crate::nemesis::{AppliedEntry, CallTraps, Nemesis, SharedAlarms, StepTraps, SystemFeeds, Wake};
+use crate::observe;
+use crate::report::limit::{self, Ask, Exceeded, Unfinished};
+use crate::report::measurements::Measurements;
+use crate::report::panics;
+use crate::report::{Ending, Fired, Latency, Report, Violation};
+use crate::spec::{RunSpec, ScheduleEntry};
+use crate::watch::coverage::Coverage;
+use crate::watch::{Alert, Step, StepListener, Surroundings, Watch};
+
+/// How often a system is asked whether it still [needs overtime](SystemUnderTest::needs_overtime).
+const OVERTIME_STEP: Duration = Duration::from_millis(10);
+
+/// How often a run that [may end early](liveness::earliest_end) asks whether it has recovered.
+const RECOVERY_STEP: Duration = Duration::from_millis(100);
+
+/// A search asks once in so many events whether a healed cluster has recovered in full.
+const SETTLED_EVERY: u64 = 8;
+
+/// The parts of a run that are the same for every system under test. `M` is the system's message type.
+#[non_exhaustive]
+pub struct Harness<M> {
+    /// The description of the run.
+    pub spec: Rc<RunSpec>,
+    /// The simulated network, disks and clocks.
+    pub world: World<M>,
+    /// The clients record their operations here.
+    pub records: SharedRecords,
+    /// The alerts that wait for the nemesis.
+    pub alarms: SharedAlarms,
+    /// The faults that wait for a system call.
+    pub traps: Rc<RefCell<CallTraps>>,
+    /// The faults that wait for a step.
+    steps: Rc<RefCell<StepTraps>>,
+    /// The clients of the world, with the operators.
+    pub clients: u16,
+    /// Records the timeline.
+    pub recorder: Recorder,
+    /// Collects the abstract states.
+    pub coverage: Coverage,
+    /// The check of the history. A system with a model of its own replaces it.
+    pub judge: HistoryCheck,
+    /// Completes the ending.
+    pub review: Option<Review>,
+    /// Whether the run writes a trace.
+    pub is_traced: bool,
+    /// Whether the system itself notices code that spins. Programs and commands do, and can name the machine.
+    pub has_own_watchdog: bool,
+    activity: Arc<Activity>,
+    keep_disks: bool,
+    stop_at: Time,
+    reached: Rc<Cell<Time>>,
+    /// The sample at the end of the warm-up.
+    warm: Option<Sample>,
+    /// The sample at the start of the overtime, which measurements leave out.
+    loaded: Option<Sample>,
+}
+
+/// Completes the ending of a run that stopped at this time, with the facts that only one kind of system has.
+type Review = Box<dyn FnOnce(Ending, &Records, &[Fired], Time) -> Ending>;
+
+const STOPPED: &str = "the run was stopped before its end";
+
+/// The reason why a run ended before its time.
+enum EarlyStopReason {
+    /// The outcome is certain.
+    Ending(Ending),
+    /// A limit of the real machine was reached.
+    Limit(Exceeded),
+    /// The cluster answers again, and a search needs no more of the run.
+    Recovered,
+}
+
+impl EarlyStopReason {
+    fn undecided(what: impl Into<String>) -> Self {
+        Self::Ending(Ending::Undecided(what.into()))
+    }
+}
+
+impl From<Violation> for EarlyStopReason {
+    fn from(violation: Violation) -> Self {
+        Self::Ending(Ending::Violation(violation))
+    }
+}
+
+impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
+    /// Creates the world of a run, with `operators` more clients than the spec names.
+    ///
+    /// `running` names the node or client whose code runs now, if the world cannot know that. Log lines show it.
+    pub fn new(
+        spec: &RunSpec,
+        context: RunContext,
+        operators: u16,
+        running: fn() -> Option<Address>,
+    ) -> Self {
+        let RunContext {
+            trace,
+            traces_only_content,
+            recorder,
+            coverage,
+            keep_history,
+            keep_disks,
+            cores: _,
+            shell: _,
+            functions: _,
+            stop_at,
+            reached,
+        } = context;
+        let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
+        let world = World::with_settings(&config, &spec.settings);
+        let is_traced = trace.is_some();
+        let activity = Arc::<Activity>::default();
+        if let Some(mut trace) = trace {
+            // The reader of a trace may hold a run up for any time.
+            let activity = Arc::clone(&activity);
+            world.set_trace(Box::new(move |line: &str| activity.unwatched(|| trace(line))));
+        }
+        if traces_only_content {
+            world.trace_only_content();
+        }
+        recorder.with(|timeline| timeline.names = spec.node_names());
+        observe::begin(&recorder, &world, running);
+        let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, &recorder)));
+        let (judge, alarms) = (HistoryCheck::new(spec, keep_history), SharedAlarms::default());
+        Self {
+            spec: Rc::new(spec.clone()),
+            world,
+            records,
+            alarms,
+            traps: Rc::default(),
+            steps: Rc::default(),
+            clients: config.clients,
+            recorder,
+            coverage,
+            judge,
+            review: None,
+            is_traced,
+            has_own_watchdog: false,
+            activity,
+            keep_disks,
+            stop_at: stop_at.unwrap_or(Time::FAR),
+            reached,
+            warm: None,
+            loaded: None,
+        }
+    }
+
+    /// Creates the watch of a replica group, which alerts the nemesis. The system must [close](Watch::close) it, because
+    /// the watch holds the world.
+    pub fn watch<R: Replica>(&self, group: GroupId, log: LogShape) -> Watch<R> {
+        self.watches(log)(group)
+    }
+
+    /// Returns a function that creates the [watch](Harness::watch) of a group. It holds the world too.
+    pub fn watches<R: Replica>(&self, log: LogShape) -> impl Fn(GroupId) -> Watch<R> + use<R, M> {
+        let (spec, world, records, alarms) =
+            (Rc::clone(&self.spec), self.world.clone(), Rc::clone(&self.records), Rc::clone(&self.alarms));
+        let (recorder, coverage) = (self.recorder.clone(), self.coverage.clone());
+        let steps = Rc::clone(&self.steps);
+        let awaits_steps = spec.schedule.iter().any(|entry| matches!(entry, ScheduleEntry::AfterStep(_)));
+        move |group| {
+            let on_step = awaits_steps.then(|| step_listener(&steps, &world));
+            let (alarms, clock, world) = (Rc::clone(&alarms), world.clone(), world.clone());
+            let alarm = Box::new(move |alert| {
+                match alert {
+                    Alert::Reached(condition, node) => {
+                        alarms.borrow_mut().reached.push_back((condition, node))
+                    }
+                    Alert::Stopped(node) => alarms.borrow_mut().stopped.push_back(node),
+                }
+                world.schedule(world.now(), Wake::Alarm.encode());
+            });
+            let callbacks = Surroundings { alarm, clock: Box::new(move || clock.now()) };
+            let (monitors, nodes) = (&spec.checks.monitors, usize::from(spec.world.nodes));
+            let watch = Watch::with_log_shape(
+                (group, log),
+                monitors,
+                nodes,
+                spec.conditions(),
+                Rc::clone(&records),
+                callbacks,
+            )
+            .observed_by(&recorder, &coverage);
+            watch.cover(|replicas| replicas.founded_by(spec.founders()));
+            if let Some(listener) = on_step {
+                watch.on_step(listener);
+            }
+            watch
+        }
+    }
+
+    /// Whether the checker uses [`SystemUnderTest::operation_order`]. Otherwise the system should not collect the order,
+    /// which grows with the run.
+    pub fn uses_operation_order(&self) -> bool {
+        self.judge.uses_order()
+    }
+
+    /// Runs the system to its verdict. A panic becomes a finding, because assertions state invariants.
+    ///
+    /// `exceeded` is polled every few hundred events, and during the check of a whole history. It does not interrupt a
+    /// call to the transaction checker or to the on-the-fly checker. If it returns a limit, the run ends and frees its
+    /// memory.
+    ///
+    /// # Errors
+    /// If a limit was reached.
+    pub fn run<S: SystemUnderTest<Message = M>>(
+        mut self,
+        mut system: S,
+        exceeded: &mut Ask<'_>,
+    ) -> Result<RunResult, Unfinished> {
+        let (model, drift_bound) = (system.failure_model(), system.clock_drift_bound());
+        let (alarms, traps) = (Rc::clone(&self.alarms), Rc::clone(&self.traps));
+        let (records, recorder) = (Rc::clone(&self.records), self.recorder.clone());
+        let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
+        let feeds = SystemFeeds { alarms, traps, steps: Rc::clone(&self.steps), lock_holders };
+        let mut nemesis = Nemesis::of_spec(&self.spec, model, drift_bound, feeds, recorder, &system);
+        let mut expectations = MetricSnapshots::default();
+        let mut last_verdict = None;
+        let end = panics::catch(|| {
+            let _watched = (!self.has_own_watchdog).then(|| self.start_watchdog());
+            let end = self.start(&mut system, &mut nemesis, exceeded);
+            let end = end.or_else(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
+            last_verdict = end.is_none().then(|| system.last_verdict()).flatten().map(Ending::from);
+            end
+        });
+        self.coverage.set_clock(None);
+        self.reached.set(Time::FAR);
+        let last_line = match &end {
+            Ok(None) => Some("The run ends"),
+            // The timeline's last event already shows why the run ended early.
+            Ok(Some(_)) => None,
+            Err(_) => Some("An assertion fails"),
+        };
+        observe::end(&self.recorder, self.world.now(), last_line);
+        let end = end.unwrap_or_else(|panic| Some(system.violation_of_panic(&panic).into()));
+        // The world goes on during a shell, so the history is no longer that of the run.
+        let end = if system.run_shell() { Some(EarlyStopReason::undecided(STOPPED)) } else { end };
+        let ending = match end {
+            Some(EarlyStopReason::Limit(limit)) => {
+                system.close();
+                return Err(Unfinished::during(limit, self.world.now()));
+            }
+            Some(EarlyStopReason::Ending(ending)) => Some(ending),
+            Some(EarlyStopReason::Recovered) => None,
+            None if system.owes_progress() => {
+                liveness::violation(&self.spec, &self.world, &self.records.borrow(), &system)
+                    .map(Ending::Violation)
+            }
+            None => {
+                // This system does not guarantee liveness, so do not require the final read of all keys to finish.
+                self.records.borrow_mut().audit_finished = None;
+                None
+            }
+        };
+        self.finish(system, nemesis, &expectations, (ending, last_verdict), exceeded)
+    }
+
+    fn start_watchdog(&self) -> WatchedRun {
+        // The seed alone does not repeat a run that a hunt has branched.
+        let origin = if self.spec.branches().next().is_some() { "a branch of " } else { "" };
+        self.activity.note_event(self.world.now());
+        self.activity.watch(&format!("{origin}{}", self.spec.scenario), self.spec.seed)
+    }
+
+    fn simulate<S: SystemUnderTest<Message = M>>(
+        &mut self,
+        system: &mut S,
+        nemesis: &mut Nemesis,
+        expectations: &mut MetricSnapshots,
+        exceeded: &mut Ask<'_>,
+    ) -> Option<EarlyStopReason> {
+        let world = &self.world.clone();
+        let records = &*Rc::clone(&self.records);
+        system.on_faults_changed(nemesis);
+        let interest = self.coverage.interest();
+        let measured_from = self.spec.measured_from();
+        let mut events = 0;
+        let mut until = self.spec.until.min(liveness::earliest_end(&self.spec));
+        loop {
+            if system.has_load_ended() && world.now() < self.spec.until {
+                self.end_load_early(system, nemesis);
+                until = world.now();
+            }
+            let spec = &*self.spec;
+            let Some(event) = system.next_event(world, until.min(self.stop_at)) else {
+                if self.stop_at < until {
+                    return Some(EarlyStopReason::undecided(STOPPED));
+                }
+                if until < spec.until {
+                    let records = &records.borrow();
+                    // An early end must not fail a run. A longer tail may yet bring a cost within its budget.
+                    if liveness::has_recovered(spec, world, records, system)
+                        && expectations
+                            .unmet(spec, &records.timings, &sample(spec, world, records, system))
+                            .is_none()
+                    {
+                        return None;
+                    }
+                    until = spec.until.min(until + RECOVERY_STEP);
+                    continue;
+                }
+                system.end_load();
+                let repairs = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until);
+                let goes_on = needs_overtime(spec, &records.borrow(), until) || system.needs_overtime(until);
+                until = repairs.or_else(|| goes_on.then(|| until + OVERTIME_STEP))?;
+                if repairs.is_none() && self.loaded.is_none() {
+                    self.loaded =
+                        Some(Sample { at: spec.until, ..sample(spec, world, &records.borrow(), system) });
+                    // The answers and the time of the read-back must not help a cluster that recovers too late.
+                    if spec.has_overtime_for_read_back()
+                        && system.owes_progress()
+                        && let Some(violation) = liveness::violation(spec, world, &records.borrow(), system)
+                    {
+                        return Some(violation.into());
+                    }
+                }
+                continue;
+            };
+            // A wake-up of its own would be an event, and so change the digest.
+            if self.warm.is_none() && world.now() >= measured_from {
+                let is_whole = measured_from == Time::ZERO;
+                self.warm = Some(if is_whole {
+                    Sample::default()
+                } else {
+                    sample(spec, world, &records.borrow(), system)
+                });
+            }
+            self.activity.note_event(world.now());
+            match event {
+                Event::Control(number) => match Wake::decode(number) {
+                    Wake::Measure => expectations.measure(sample(spec, world, &records.borrow(), system)),
+                    wake => {
+                        let fault_counts = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
+                        let before = fault_counts(nemesis);
+                        nemesis.on_wake(wake, system);
+                        if spec.read_back.after_restarts {
+                            observe_restarts(spec, world, &mut records.borrow_mut());
+                        }
+                        // An alarm makes the nemesis check its fault triggers, and usually no fault fires. After an
+                        // alarm, notify the system only if a fault fired or a node crashed.
+                        if wake != Wake::Alarm || fault_counts(nemesis) != before {
+                            system.on_faults_changed(nemesis);
+                        }
+                    }
+                },
+                event => system.deliver(event),
+            }
+            if let Some(ending) = system.ending() {
+                return Some(EarlyStopReason::Ending(ending));
+            }
+            let found = self.activity.unwatched(|| self.judge.check_new_events(&mut records.borrow_mut()));
+            if let Some(violation) = found.or_else(|| self.unexplained_stop(nemesis)) {
+                return Some(violation.into());
+            }
+            events += 1;
+            if limit::is_due(events) || system.has_slow_events() {
+                self.reached.set(world.now());
+                if let Some(limit) = exceeded() {
+                    return Some(EarlyStopReason::Limit(limit));
+                }
+            }
+            let spec_time = || Time::ZERO + world.now().since(spec.load_start);
+            if limit::is_due(events) && interest.as_ref().is_some_and(|it| it.within.contains(&spec_time())) {
+                self.coverage.count_measures(&sample(spec, world, &records.borrow(), system));
+            }
+            if interest
+                .as_ref()
+                .is_some_and(|interest| interest.is_over(world.now(), spec, &records.borrow()))
+                && events % SETTLED_EVERY == 0
+                && liveness::is_settled(spec, &records.borrow(), system)
+            {
+                return Some(EarlyStopReason::Recovered);
+            }
+            if events > spec.events {
+                let what = format!("the budget of {} events ended at {}", spec.events, world.now());
+                return Some(EarlyStopReason::Ending(Ending::Undecided(what)));
+            }
+        }
+    }
+
+    /// Checks the history and the expectations, unless `ending` has settled the run, and builds the report. The system's
+    /// `last_verdict` counts only if all other checks pass.
+    fn finish<S: SystemUnderTest<Message = M>>(
+        self,
+        mut system: S,
+        nemesis: Nemesis,
+        expectations: &MetricSnapshots,
+        (ending, last_verdict): (Option<Ending>, Option<Ending>),
+        exceeded: &mut Ask<'_>,
+    ) -> Result<RunResult, Unfinished> {
+        let Self { spec, world, records, recorder, judge, review, keep_disks, warm, mut loaded, .. } = self;
+        let records = &mut *records.borrow_mut();
+        let mut last = sample(&spec, &world, records, &system);
+        system.close();
+        let order = system.operation_order(records);
+        records.close();
+        let (digest, simulated) = (world.digest(), world.now());
+        let (mut fired, extent) = (nemesis.fired().to_vec(), nemesis.extent());
+        fired.extend(system.fired());
+        fired.sort_by_key(|fired| fired.at);
+        let lost_writes = system.lost_writes();
+        let disks = (1..=spec.world.nodes)
+            .filter(|_| keep_disks)
+            .map(|node| world.disk_entries(NodeId(node)))
+            .collect();
+        // Drop the simulated nodes and disks first, because the history check can use a lot of memory.
+        drop((system, nemesis, world));
+        let is_whole = ending.is_none();
+        let checked = judge.finish(ending, records, &order, exceeded);
+        let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
+        // Only the check of the history knows this count.
+        for sample in loaded.iter_mut().chain([&mut last]) {
+            sample.transactions.write_skews = records.counts.write_skews;
+        }
+        let judged = loaded.filter(|_| spec.has_overtime_for_read_back()).unwrap_or(last);
+        let mut ending = match (checked, expectations.unmet(&spec, &records.timings, &judged)) {
+            (Ending::Passed, Some(finding)) => Ending::Violation(finding.into()),
+            (Ending::Passed, None) => last_verdict.unwrap_or(Ending::Passed),
+            (ending, _) => ending,
+        };
+        if let Some(review) = review {
+            ending = review(ending, records, &fired, simulated);
+        }
+        if ending == Ending::Passed
+            && let Some(doubt) = vacuity::doubt(&spec, records, &extent.damaged)
+        {
+            ending = Ending::Undecided(doubt);
+        }
+        let may_warn = is_whole && ending.violation().is_none();
+        let warnings = if may_warn { vacuity::warnings(&spec, records, &fired) } else { BTreeSet::new() };
+        if let Ending::Violation(violation) = &mut ending {
+            violation.evidence.extend(lost_writes);
+            recorder.with(|timeline| timeline.blame(violation.blame()));
+        } else {
+            // A monitor may have marked a consequence of bad input or of a limit.
+            recorder.with(|timeline| timeline.blame = None);
+        }
+        let report = Report {
+            scenario: spec.scenario.clone(),
+            seed: spec.seed,
+            bug: spec.bugs.0,
+            verdict: ending.clone().into(),
+            digest,
+            simulated,
+            world: last.world,
+            seen: last.seen,
+            operations: last.operations,
+            latency: Latency::of(records),
+            availability: records.availability(simulated),
+            storage: last.storage,
+            transactions: spec.transactions.is_some().then_some(records.counts),
+            fired,
+            extent,
+        };
+        let transactions = std::mem::take(&mut records.transactions);
+        let history = std::mem::take(&mut records.history);
+        let shown = ending.violation().into_iter().flat_map(|violation| &violation.subjects.operations);
+        let witnesses = shown.filter_map(|op| records.invoked.get(op.0 as usize).copied()).collect();
+        let invoked = invoked_arrivals(&spec, std::mem::take(&mut records.invoked));
+        let violated_at = records.violated_at;
+        let load_start = spec.load_start;
+        let log = std::mem::take(&mut records.timings);
+        let until = loaded.unwrap_or(last);
+        let measurements =
+            Measurements { spec, log, from: warm.filter(|it| it.at <= until.at).unwrap_or(until), until };
+        Ok(RunResult {
+            ending,
+            report,
+            measurements,
+            history,
+            transactions,
+            calls: records.call_history(),
+            order,
+            invoked,
+            witnesses,
+            disks,
+            guests: None,
+            answers: records.answers.rows(),
+            warnings,
+            violated_at,
+            load_start,
+        })
+    }
+}
+
+/// Wakes the nemesis for a fault that waits for a step.
+fn step_listener<M: Clone + Hash + WireSize + 'static>(
+    traps: &Rc<RefCell<StepTraps>>,
+    world: &World<M>,
+) -> StepListener {
+    let traps = Rc::clone(traps);
+    let world = world.clone();
+    Box::new(move |step| {
+        let Step { node, group, index, .. } = *step;
+        if let Some(fault) = traps.borrow_mut().on_step(AppliedEntry { node, group, index }, step.shape()) {
+            world.schedule(world.now(), Wake::Fault(fault).encode());
+        }
+    })
+}
+
+/// The time by which a scheduler must have replaced the last server that stopped. Old damage on a disk can stop a server
+/// just before the planned end. The extra time does not help a run that has failed the liveness check.
+fn end_of_repairs(spec: &RunSpec, nemesis: &Nemesis, records: &Records) -> Option<Time> {
+    let check = spec.placement.and(spec.checks.liveness)?;
+    (records.answered_in_quiet >= check.operations).then(|| nemesis.last_stop + check.after_heal)
+}
+
+fn observe_restarts<M: Clone + Hash + WireSize>(spec: &RunSpec, world: &World<M>, records: &mut Records) {
+    let stats = world.stats();
+    let down = (1..=spec.world.nodes).map(NodeId).filter(|node| !world.is_up(*node));
+    records.restarts.observe(world.now(), stats.crashes + stats.kills, down.collect());
+}
+
+/// The arrivals of the operations, each once. A read-back shares the arrival of its write, or has none. The operations
+/// of a test's own history have none.
+fn invoked_arrivals(spec: &RunSpec, mut invoked: Vec<(ClientId, u64)>) -> Vec<(ClientId, u64)> {
+    if spec.has_start_up() && spec.world.clients == 0 {
+        return Vec::new();
+    }
+    if spec.read_back.after_restarts || spec.read_back.at_end {
+        let mut seen = BTreeSet::new();
+        invoked.retain(|&(client, number)| number != FINAL && seen.insert((client, number)));
+    }
+    invoked
+}
+
+/// Takes the current measurements.
+fn sample<S: SystemUnderTest>(
+    spec: &RunSpec,
+    world: &World<S::Message>,
+    records: &Records,
+    system: &S,
+) -> Sample {
+    let disks = (1..=spec.world.nodes).map(|node| world.disk_bytes(NodeId(node)));
+    let mut sample = Sample {
+        at: world.now(),
+        world: world.stats(),
+        operations: Operations::of(records),
+        transactions: records.counts,
+        availability: records.availability(world.now()),
+        leader: system.leader().map_or(0, |leader| leader.0.into()),
+        disks: world.disk_activity(),
+        ended: records.timings.len(),
+        outage_since: records.outage_since(world.now()),
+        swaps: records.swaps,
+        index_builds: records.index_builds,
+        locks: records.lock_holders.counts,
+        disk_bytes: disks.max().unwrap_or(0),
+        ..Sample::default()
+    };
+    system.measure(&mut sample);
+    sample
+}

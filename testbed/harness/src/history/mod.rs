@@ -1,0 +1,14 @@
+//! The history of a run: what its clients saw, and the judgement on it.
+
+mod calls;
+mod contested;
+pub mod judge;
+pub(crate) mod leases;
+pub(crate) mod live_keys;
+pub(crate) mod lock_holders;
+pub mod models;
+pub(crate) mod order;
+pub(crate) mod progress;
+pub mod records;
+pub(crate) mod restarts;
+pub(crate) mod written;

@@ -1,0 +1,29 @@
+//! The writes of a run's workloads, and how far they were read back.
+
+use std::collections::BTreeMap;
+
+use contract::Bytes;
+
+/// A key in the form that its family of operations uses.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum WrittenKey {
+    Name(Bytes),
+    Number(u64),
+    List(u32),
+    Register(u32),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Written {
+    /// The operations that may change data.
+    pub(crate) invoked: u64,
+    pub(crate) answered: u64,
+    /// Why the latest of them failed, if its client says so.
+    pub(crate) last_failure: Option<String>,
+    /// The [epoch](super::restarts::Restarts::epoch) in which each key was first written, or last read back.
+    pub(crate) epochs: BTreeMap<WrittenKey, u64>,
+    /// The number of those keys for which some node has answered a final read.
+    pub(crate) read_at_end: usize,
+    /// Whether a key was to be read back, but its workload has no reads.
+    pub(crate) lacks_reads: bool,
+}

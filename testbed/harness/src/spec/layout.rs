@@ -1,0 +1,106 @@
+//! The places of services and the test among a run's nodes.
+//!
+//! The replicas of each service follow those of the one before it. The machine of the test comes last.
+
+use contract::{Membership, NodeId};
+use timeline::NodeNames;
+
+use super::{CommandSpec, RunSpec, ServiceSpec, TestSpec};
+
+impl CommandSpec {
+    /// Each service with its nodes.
+    pub fn placed_services(&self) -> impl Iterator<Item = (&ServiceSpec, Vec<NodeId>)> {
+        let mut free = (1..=u16::MAX).map(NodeId);
+        self.services.iter().map(move |it| (it, free.by_ref().take(it.replicas.into()).collect()))
+    }
+
+    /// The nodes of the service with this name.
+    pub fn nodes_of(&self, name: &str) -> Option<Vec<NodeId>> {
+        self.placed_services().find(|(service, _)| service.name == name).map(|(_, nodes)| nodes)
+    }
+
+    /// The service of a node, and the node's number among its replicas.
+    pub fn replica(&self, node: NodeId) -> Option<(&ServiceSpec, u16)> {
+        let (service, nodes) = self.placed_services().find(|(_, nodes)| nodes.contains(&node))?;
+        Some((service, node.0 - nodes[0].0 + 1))
+    }
+
+    /// The test, if this node is its machine.
+    pub fn test_on(&self, node: NodeId) -> Option<&TestSpec> {
+        self.test.as_ref().filter(|test| test.node == node)
+    }
+
+    /// The number of nodes, if services or a test decide it.
+    pub fn fixed_nodes(&self) -> Option<u16> {
+        let last_replica = || self.placed_services().last().and_then(|(_, nodes)| nodes.last().copied());
+        self.test.as_ref().map(|test| test.node).or_else(last_replica).map(|node| node.0)
+    }
+
+    /// The names of the nodes.
+    pub fn node_names(&self) -> NodeNames {
+        let name = |node: NodeId| match (self.replica(node), self.test_on(node)) {
+            (Some((service, number)), _) => format!("{}-{number}", service.name),
+            (None, Some(_)) => TestSpec::NAME.to_owned(),
+            (None, None) => node.to_string(),
+        };
+        NodeNames::new((1..=self.fixed_nodes().unwrap_or(0)).map(NodeId).map(name).collect())
+    }
+
+    /// The nodes of the same service as this one, or else those of the cluster, of `all` nodes.
+    pub fn peers(&self, node: NodeId, all: u16) -> Vec<NodeId> {
+        let own = self.placed_services().map(|(_, nodes)| nodes).find(|nodes| nodes.contains(&node));
+        own.unwrap_or_else(|| (1..=all).map(NodeId).filter(|node| self.test_on(*node).is_none()).collect())
+    }
+}
+
+impl RunSpec {
+    /// The names of the nodes.
+    pub fn node_names(&self) -> NodeNames {
+        self.system.commands.as_ref().map(|commands| commands.node_names()).unwrap_or_default()
+    }
+
+    /// The nodes that clients talk to, in order.
+    pub fn served_nodes(&self) -> Vec<NodeId> {
+        let Some(commands) = &self.system.commands else {
+            return (1..=self.world.nodes).map(NodeId).collect();
+        };
+        let named = commands.client.service.as_deref().and_then(|name| commands.nodes_of(name));
+        named.unwrap_or_else(|| commands.peers(NodeId(1), self.world.nodes))
+    }
+
+    /// The groups of nodes that hold the same data. Each must keep a quorum of its disks.
+    pub(crate) fn replica_groups(&self) -> Vec<Membership> {
+        let Some(commands) = self.system.commands.as_ref().filter(|it| it.fixed_nodes().is_some()) else {
+            return vec![self.founders()];
+        };
+        let mut groups = Vec::new();
+        for node in (1..=self.world.nodes).map(NodeId) {
+            let is_alone = match commands.replica(node) {
+                Some((service, _)) => !service.is_replicated,
+                None => commands.test_on(node).is_some(),
+            };
+            let group =
+                Membership::of(if is_alone { vec![node] } else { commands.peers(node, self.world.nodes) });
+            if !groups.contains(&group) {
+                groups.push(group);
+            }
+        }
+        groups
+    }
+
+    /// Whether the services, the test and the operators fit the rest of the spec. Those of a scenario always do.
+    pub fn agrees_on_services(&self) -> bool {
+        let mut operators = self.fault_details.values().filter_map(|details| details.operator.as_ref());
+        let Some(commands) = &self.system.commands else { return operators.next().is_none() };
+        let replicas: u32 = commands.services.iter().map(|service| u32::from(service.replicas)).sum();
+        let machines = replicas + u32::from(commands.test.is_some());
+        let awaited = commands.services.iter().flat_map(|it| it.after.iter().chain(&it.after_start));
+        let mut named = awaited.chain(&commands.client.service);
+        commands.services.iter().all(|service| service.replicas > 0)
+            && (replicas == 0 || machines == u32::from(self.world.nodes))
+            && commands.fixed_nodes().is_none_or(|nodes| nodes == self.world.nodes)
+            && (self.world.clients == 0 || !self.workloads.is_empty() && !self.served_nodes().is_empty())
+            && named.all(|name| commands.nodes_of(name).is_some())
+            && operators.all(|name| commands.operators.contains_key(name))
+    }
+}

@@ -1,0 +1,102 @@
+//! Runs unmodified Linux programs as nodes and clients.
+//!
+//! A run needs the feature `commands` and x86-64 Linux. The checks of its commands build everywhere.
+//!
+//! | Module | Subject |
+//! |---|---|
+//! | `run` | joins the parts below into a system under test, and gathers their evidence |
+//! | `protocol` | the clients: Redis, HTTP, lines, PostgreSQL and Maelstrom |
+//! | `suite` | the commands of a user's own test |
+//! | `nodes` | real processes, their output and their writes |
+//! | `traffic` | turns recorded packets into requests and replies |
+//! | `model`, `template` | services and their commands, as data |
+
+#[cfg_attr(not(supervises), expect(dead_code, reason = "only a run starts processes"))]
+mod model;
+#[cfg(supervises)]
+mod nodes;
+#[cfg(supervises)]
+mod protocol;
+#[cfg_attr(not(supervises), path = "unavailable.rs")]
+mod run;
+#[cfg(supervises)]
+mod suite;
+mod template;
+#[cfg(supervises)]
+mod traffic;
+
+use checker::models::AnyModel;
+
+pub use self::run::{
+    check_pattern, check_test_folder, examine_host, guest_cpu_time, missing_program, named_files, run,
+    run_with_setup,
+};
+use crate::model::Service;
+pub use crate::template::{
+    NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, TemplateError, Vocabulary, placeholders,
+};
+pub use harness::spec::protocols::operations;
+use harness::spec::{CommandSpec, ServiceSpec};
+
+/// The [name](harness::spec::SystemSpec::name) of a system of commands.
+pub const SYSTEM_NAME: &str = "command";
+
+/// Why this build cannot run commands. `None` if it can.
+pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
+    None
+} else if cfg!(feature = "commands") {
+    Some("Linux programs run only on x86-64 Linux")
+} else {
+    Some("this build lacks the feature `commands`")
+};
+
+/// The facts of a host that can run commands.
+#[non_exhaustive]
+pub struct HostFacts {
+    /// Its processor.
+    pub cpu_model: String,
+    /// Whether the processor traps `CPUID`. Otherwise code that a guest generates sees the real one, with `RDRAND`.
+    pub hides_rdrand: bool,
+    /// The features of the guests' processor that it lacks.
+    pub missing_cpu_features: Vec<&'static str>,
+    /// The release of its own kernel.
+    pub kernel: String,
+    /// The version of the Linux that commands see.
+    pub linux_version: u32,
+}
+
+/// Checks commands that did not come from a scenario, such as those of a replay.
+///
+/// # Errors
+/// The first mistake, or [`UNAVAILABLE`].
+pub fn check(commands: &CommandSpec, options: &serde_json::Value) -> Result<(), String> {
+    UNAVAILABLE.map_or(Ok(()), Err)?;
+    let CommandSpec { client, output, .. } = commands;
+    let known = Vocabulary::of_run(options.as_object().into_iter().flat_map(|it| it.keys()), commands);
+    let mut of_requests = known.clone();
+    of_requests.values.extend(REQUEST_PLACEHOLDERS);
+    let mut first_starts = Vec::new();
+    for Service { name, processes, .. } in Service::all_of(commands) {
+        if processes.iter().any(|process| process.versions.is_empty()) {
+            return Err(format!("`{name}` has no command"));
+        }
+        first_starts.extend(processes.iter().map(|process| process.command(0, true)));
+    }
+    let probes = commands.services.iter().flat_map(|service| [&service.ready, &service.healthy]);
+    let texts = commands.variables_and_files().flat_map(|(name, text)| [name, text]);
+    let texts = texts.chain(client.headers.values()).chain(probes.flat_map(|probe| &probe.path));
+    let requests = client.requests.values().flat_map(|request| [&request.request, &request.body]);
+    let parsed =
+        commands.commands().chain(&first_starts).map(|text| Template::parse_command_with(text, &known));
+    let parsed = parsed.chain(texts.map(|text| Template::parse_with(text, &known)));
+    let mut parsed = parsed.chain(requests.map(|text| Template::parse_with(text, &of_requests)));
+    parsed.try_for_each(|template| template.map(drop).map_err(|error| error.to_string()))?;
+    let model = commands.test.as_ref().and_then(|test| test.history.as_deref());
+    if let Some(name) = model.filter(|name| AnyModel::named(name).is_none()) {
+        return Err(format!("there is no model `{name}`"));
+    }
+    let patterns =
+        output.leader.iter().chain(&output.follower).chain(&output.fail).chain(output.sometimes.values());
+    let awaited = commands.services.iter().flat_map(ServiceSpec::awaited_lines);
+    patterns.chain(awaited).try_for_each(|pattern| check_pattern(pattern))
+}

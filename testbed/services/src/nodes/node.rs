@@ -1,0 +1,264 @@
+//! The life of a node between two crashes: its files, its set-up and its processes.
+
+use std::io;
+use std::path::Path;
+use std::pin::pin;
+use std::rc::Rc;
+use std::time::Duration;
+
+use contract::{NodeId, Time};
+use futures::future::{Either, LocalBoxFuture, join_all, select, select_all};
+use process::{Command, Exit, StopSignal};
+use program::time::{sleep, timeout};
+
+use super::deployment::Deployment;
+use super::machine::{GuestMachine, GuestProcess, await_last_lines};
+use super::{errands, readiness};
+use crate::model::{Process, Stage};
+use harness::spec::{ExitPolicy, SignalName};
+
+/// The pause before a process starts again. It is systemd's default `RestartSec` (systemd.service(5)).
+const RESTART_PAUSE: Duration = Duration::from_millis(100);
+/// The pause doubles up to this while a process keeps failing sooner, because each start takes much real time.
+const RESTART_PAUSE_MAX: Duration = Duration::from_millis(1600);
+
+/// Talks to the main process of each node through its standard input and output.
+pub(crate) trait Console {
+    /// Starts the process, and the tasks that serve its pipes.
+    fn start<'a>(
+        self: Rc<Self>,
+        node: NodeId,
+        machine: &'a GuestMachine,
+        command: &'a Command,
+    ) -> LocalBoxFuture<'a, Rc<GuestProcess>>;
+}
+
+/// One boot of a node. Each error is the reason why the node stops.
+struct Boot<'a> {
+    deployment: &'a Deployment,
+    node: NodeId,
+    version: usize,
+    console: Option<Rc<dyn Console>>,
+    running: Vec<RunningProcess<'a>>,
+    restart_pause: Duration,
+    machine: GuestMachine,
+}
+
+struct RunningProcess<'a> {
+    process: &'a Process,
+    guest: Rc<GuestProcess>,
+    program: String,
+    started: Time,
+}
+
+/// Runs one version of a node, until a process ends that should not, or it is asked to stop. The error says how.
+pub(crate) async fn run(
+    deployment: Rc<Deployment>,
+    node: NodeId,
+    version: usize,
+    console: Option<Rc<dyn Console>>,
+) -> Result<(), String> {
+    let mut boot = Boot { version, console, ..Boot::begin(&deployment, node).await };
+    let needs_probes = deployment.has_start_up || deployment.node(node).status.is_awaited;
+    if needs_probes {
+        readiness::watch(&boot.machine, node).await;
+    }
+    boot.prepare().await?;
+    for process in boot.processes(Stage::Serving) {
+        boot.serve(process).await;
+    }
+    boot.complete(Stage::PostStart).await?;
+    boot.note_start();
+    if deployment.expander.service(node).rules.has_templates {
+        drop(program::spawn(errands::serve(boot.machine.clone(), node)));
+    }
+    if needs_probes {
+        deployment.announce();
+    }
+    boot.await_exits().await
+}
+
+/// Boots a node and sets it up, but starts no server.
+pub(crate) async fn boot_bare(deployment: &Rc<Deployment>, node: NodeId) -> Result<GuestMachine, String> {
+    let mut boot = Boot::begin(deployment, node).await;
+    boot.prepare().await?;
+    Ok(boot.machine)
+}
+
+impl<'a> Boot<'a> {
+    async fn begin(deployment: &'a Rc<Deployment>, node: NodeId) -> Self {
+        let mapped = deployment.node(node).mapped.clone();
+        let machine = GuestMachine::boot(deployment, mapped).await;
+        deployment.node(node).linux = Rc::downgrade(&machine.linux);
+        deployment.stalls.borrow().resume(node, &machine.linux);
+        if let Some(functions) = &deployment.functions {
+            machine.linux.watch_functions(functions.clone());
+        }
+        Self {
+            deployment,
+            node,
+            version: 0,
+            console: None,
+            running: Vec::new(),
+            restart_pause: RESTART_PAUSE,
+            machine,
+        }
+    }
+
+    fn processes(&self, stage: Stage) -> impl Iterator<Item = &'a Process> + use<'a> {
+        self.deployment.expander.service(self.node).processes.iter().filter(move |it| it.stage == stage)
+    }
+
+    /// Writes the node's files, and sets up an empty disk. A set-up that a fault interrupts starts again from nothing.
+    async fn prepare(&mut self) -> Result<(), String> {
+        let was_set_up = self.deployment.node(self.node).is_set_up;
+        if was_set_up && !self.machine.linux.is_disk_empty().await {
+            // A program may rewrite a file on its disk, so only the files in memory are written at each start.
+            return self.write_files(|path| self.machine.linux.is_in_memory(Path::new(path))).await;
+        }
+        self.deployment.node(self.node).is_set_up = false;
+        self.set_up().await?;
+        self.deployment.node(self.node).is_set_up = true;
+        Ok(())
+    }
+
+    async fn set_up(&self) -> Result<(), String> {
+        let rehearsal = self.deployment.rehearsals.borrow_mut().remove(&self.node);
+        if let Some(rehearsal) = rehearsal
+            && rehearsal.replace_set_up(&self.machine, self.node).await
+        {
+            return Ok(());
+        }
+        let failed = |error: io::Error| format!("its disk failed during the set-up: {error}");
+        self.machine.linux.erase_disk().await.map_err(failed)?;
+        self.write_files(|_| true).await?;
+        self.complete(Stage::SetUp).await?;
+        self.machine.linux.sync_disk().await.map_err(failed)
+    }
+
+    /// Runs the processes of a stage in turn. Each must succeed.
+    async fn complete(&self, stage: Stage) -> Result<(), String> {
+        for process in self.processes(stage) {
+            let running = self.start(process).await;
+            // A process that reads its input would otherwise never end.
+            running.guest.child.stdin.close();
+            let exit = running.guest.child.wait().await;
+            if exit != Exit::Status(0) {
+                return Err(self.fail(&running, exit).await);
+            }
+        }
+        Ok(())
+    }
+
+    async fn write_files(&self, is_wanted: impl Fn(&str) -> bool) -> Result<(), String> {
+        for (path, content) in self.deployment.expander.files(self.node).filter(|(path, _)| is_wanted(path)) {
+            let written = self.machine.linux.write_file(&path, content.as_bytes()).await;
+            written.map_err(|error| format!("{path} was not written: {error}"))?;
+        }
+        Ok(())
+    }
+
+    async fn start(&self, process: &'a Process) -> RunningProcess<'a> {
+        let is_first_start = !self.deployment.node(self.node).status.has_ever_run;
+        let mut command =
+            self.deployment.expander.command(&process.command(self.version, is_first_start), self.node);
+        command.user.clone_from(&process.user);
+        let guest = match self.console.clone().filter(|_| process.is_main) {
+            Some(console) => console.start(self.node, &self.machine, &command).await,
+            None => self.machine.start(&command, false).await,
+        };
+        RunningProcess { process, guest, program: command.program, started: self.deployment.now() }
+    }
+
+    async fn serve(&mut self, process: &'a Process) {
+        let running = self.start(process).await;
+        self.running.push(running);
+    }
+
+    fn note_start(&self) {
+        let status = &mut self.deployment.node(self.node).status;
+        status.is_running = !status.is_stopping;
+        status.has_ever_run = true;
+    }
+
+    async fn await_exits(&mut self) -> Result<(), String> {
+        while let Some((exit, index)) = self.next_exit().await {
+            let ended = self.running.remove(index);
+            // A container ends with its process. A test's command would count its death as a failure, so it goes on.
+            let rules = &self.deployment.expander.service(self.node).rules;
+            if rules.container.is_some() && self.running.is_empty() && !rules.has_templates {
+                self.machine.linux.kill_all();
+            }
+            match (ended.process.on_exit, exit) {
+                (ExitPolicy::MaySucceed | ExitPolicy::RestartOnFailure, Exit::Status(0)) => {
+                    self.deployment.node(self.node).status.has_completed = true;
+                }
+                (ExitPolicy::RestartOnFailure | ExitPolicy::RestartAlways, _) => {
+                    self.restart(&ended, exit).await
+                }
+                _ => return Err(self.fail(&ended, exit).await),
+            }
+        }
+        self.stop().await;
+        Err("it was asked to".to_owned())
+    }
+
+    /// The next exit, with the index of its process. `None` if the node is asked to stop first.
+    async fn next_exit(&self) -> Option<(Exit, usize)> {
+        let asked = pin!(self.deployment.until(|| self.deployment.node(self.node).status.is_stopping));
+        if self.running.is_empty() {
+            asked.await;
+            return None;
+        }
+        let exits = select_all(self.running.iter().map(|process| Box::pin(process.guest.child.wait())));
+        match select(asked, exits).await {
+            Either::Left(_) => None,
+            Either::Right(((exit, index, _), _)) => Some((exit, index)),
+        }
+    }
+
+    /// Starts a process again on the same machine, as systemd would.
+    async fn restart(&mut self, ended: &RunningProcess<'a>, exit: Exit) {
+        self.machine.linux.kill(&ended.guest.child);
+        await_last_lines().await;
+        self.deployment.node(self.node).status.stop_running();
+        let what = format!("restarts its process, which {exit}");
+        self.deployment.output.mark(self.deployment.now(), self.node.into(), what);
+        program::sometimes("process-restarted");
+        if self.deployment.now().since(ended.started) > RESTART_PAUSE_MAX {
+            self.restart_pause = RESTART_PAUSE;
+        }
+        sleep(self.restart_pause).await;
+        self.restart_pause = RESTART_PAUSE_MAX.min(self.restart_pause * 2);
+        self.serve(ended.process).await;
+        self.note_start();
+        self.deployment.announce();
+    }
+
+    /// Signals all processes, and gives them time to end. The nemesis then kills the rest.
+    async fn stop(&self) {
+        let rules = &self.deployment.expander.service(self.node).rules;
+        let signal = match rules.stop_signal {
+            SignalName::Term => StopSignal::Terminate,
+            SignalName::Int => StopSignal::Interrupt,
+            SignalName::Quit => StopSignal::Quit,
+            other => unreachable!("the signal {other:?} has no number"),
+        };
+        let linux = &self.machine.linux;
+        for running in &self.running {
+            linux.signal(&running.guest.child, signal);
+        }
+        let ends = join_all(self.running.iter().map(|running| linux.wait_for_group(&running.guest.child)));
+        let is_in_time = timeout(rules.stop_timeout, ends).await.is_ok();
+        program::sometimes(if is_in_time { "stopped-gracefully" } else { "stop-timed-out" });
+        await_last_lines().await;
+    }
+
+    async fn fail(&self, process: &RunningProcess<'_>, exit: Exit) -> String {
+        await_last_lines().await;
+        let mut state = self.deployment.node(self.node);
+        state.exit = Some((self.deployment.now(), exit));
+        state.status.stop_running();
+        format!("{} {exit}", process.program.rsplit('/').next().unwrap_or_default())
+    }
+}

@@ -1,0 +1,166 @@
+//! Completes the ending of a run with the facts that only commands have: exits, output and lost writes.
+
+use std::rc::Rc;
+
+use contract::kv::{Op, Ret};
+use contract::{Bytes, EventKind, NodeId, Outcome, Time};
+use process::Exit;
+
+use crate::nodes::deployment::Deployment;
+use crate::nodes::lifecycle::Phase;
+use crate::nodes::readiness::undecided;
+use harness::SILENCE;
+use harness::history::records::Records;
+use harness::report::{Ending, FindingKind, Fired, Subjects, Violation};
+use harness::spec::ClientProtocol;
+
+pub(super) struct Evidence {
+    pub(super) deployment: Rc<Deployment>,
+    /// The nodes that clients talk to.
+    pub(super) served: Vec<NodeId>,
+    /// `None` if there are no clients, or they are programs.
+    pub(super) protocol: Option<ClientProtocol>,
+}
+
+impl Evidence {
+    pub(super) fn review(&self, ending: Ending, records: &Records, fired: &[Fired], now: Time) -> Ending {
+        let is_silent_pass = ending == Ending::Passed && !records.invoked.is_empty() && records.answered == 0;
+        let lacks_liveness =
+            matches!(&ending, Ending::Violation(violation) if violation.kind == FindingKind::Liveness);
+        if (is_silent_pass || lacks_liveness)
+            && let Some(node) =
+                self.deployment.expander.nodes().find(|node| self.deployment.awaits_set_up(*node))
+        {
+            let name = self.name(node);
+            return Ending::Undecided(format!("the set-up of {name} had not ended; lengthen `budget.time`"));
+        }
+        match ending {
+            Ending::Violation(violation) => {
+                let violation = self.explain(violation, records, now);
+                match self.blame_gaps(&violation, records, fired) {
+                    Some(ending) => ending,
+                    None if self.was_never_ready(&violation) => undecided(violation),
+                    None => Ending::Violation(violation),
+                }
+            }
+            Ending::Passed if is_silent_pass => {
+                Ending::Undecided(format!("{SILENCE}: {}", self.reason_for_silence(records)))
+            }
+            other => other,
+        }
+    }
+
+    fn name(&self, node: NodeId) -> String {
+        self.deployment.expander.names.of(node)
+    }
+
+    /// Whether the violation is the stop of a service that could not even start.
+    fn was_never_ready(&self, violation: &Violation) -> bool {
+        let has_been_ready = |node: &NodeId| self.deployment.node(*node).status.has_been_ready;
+        self.deployment.phase() == Phase::StartUp
+            && violation.kind == FindingKind::NodeStopped
+            && !violation.subjects.nodes.iter().any(has_been_ready)
+    }
+
+    fn explain(&self, mut violation: Violation, records: &Records, now: Time) -> Violation {
+        let Deployment { output, writes, stalls, expander, .. } = &*self.deployment;
+        violation.subjects.situations = output.situations();
+        match (violation.kind, self.last_exit()) {
+            (FindingKind::NodeStopped, Some((node, exit))) => {
+                violation = violation.with_shape(exit.code());
+                output.add_last_lines(node.into(), &mut violation);
+                if exit == Exit::Status(0) {
+                    violation.evidence.push("A node's command must stay in the foreground.".to_owned());
+                    if self.deployment.expander.commands.replica(node).is_some() {
+                        violation
+                            .evidence
+                            .push("If it is meant to exit, give its service `exits = true`.".to_owned());
+                    }
+                }
+            }
+            (FindingKind::Liveness, _) => {
+                violation.evidence.push(format!("the last failure: {}", self.reason_for_silence(records)));
+                violation.subjects.output.extend(records.last_failure.clone());
+                for node in &self.served {
+                    output.add_last_lines((*node).into(), &mut violation);
+                }
+            }
+            _ => {}
+        }
+        let involved = involved_values(&violation.subjects, records);
+        let at = records.violated_at.unwrap_or(now);
+        writes.borrow().add_losses(&mut violation, &involved, at);
+        violation.evidence.extend(stalls.borrow().evidence(&expander.names));
+        output.add_clues(|| stalls.borrow().clues(&expander.names, at));
+        violation
+    }
+
+    /// The ending of a run whose node may have stopped only because Seedbed lacks a part of Linux.
+    fn blame_gaps(&self, violation: &Violation, records: &Records, fired: &[Fired]) -> Option<Ending> {
+        let (node, _) = self.last_exit().filter(|_| violation.kind == FindingKind::NodeStopped)?;
+        let has_answered = match self.protocol {
+            Some(_) => records.answers.may_have_answered(node),
+            None => records.answered > 0,
+        };
+        // A node that has served did without the gap, and after a fault its recovery is the likelier cause.
+        let has_served = has_answered || self.deployment.node(node).status.has_been_ready;
+        if has_served || fired.iter().any(|fault| fault.action.is_some()) {
+            return None;
+        }
+        let suspects = self.deployment.node(node).gaps.suspects(&violation.subjects.output);
+        if suspects.is_empty() {
+            return None;
+        }
+        let mut lines = vec![
+            format!("{} may need what Seedbed does not support: {}", self.name(node), suspects.join(", ")),
+            violation.message.clone(),
+        ];
+        lines.extend_from_slice(&violation.evidence);
+        Some(Ending::Undecided(lines.join("\n  ")))
+    }
+
+    fn last_exit(&self) -> Option<(NodeId, Exit)> {
+        let states = self.deployment.nodes.borrow();
+        let exits = states.iter().filter_map(|(node, state)| Some((*node, state.exit?)));
+        exits.max_by_key(|(_, (at, _))| *at).map(|(node, (_, exit))| (node, exit))
+    }
+
+    /// The last failure of a client, and a hint at the usual mistakes.
+    fn reason_for_silence(&self, records: &Records) -> String {
+        let uses_pipes = self.protocol.is_some_and(|protocol| !protocol.has_port());
+        let why = match (&records.last_failure, self.protocol) {
+            (Some(failure), _) => failure,
+            (None, _) if uses_pipes => return "every one timed out; is each answer flushed?".to_owned(),
+            (None, Some(_)) => "every one timed out",
+            (None, None) => "every one failed",
+        };
+        let Some(&first) = self.served.first() else { return why.to_owned() };
+        let addresses = Vec::from_iter(self.deployment.node(first).listening.iter().map(ToString::to_string));
+        match &addresses[..] {
+            [] if uses_pipes => why.to_owned(),
+            [] => format!("{why}; {} listened on no port", self.name(first)),
+            _ => format!("{why}; {} listened on {}", self.name(first), addresses.join(" and ")),
+        }
+    }
+}
+
+/// The values that a violation's operations wrote, expected or read. A program's last output may quote values too.
+fn involved_values(subjects: &Subjects, records: &Records) -> Vec<Bytes> {
+    let mut values = Vec::from_iter(subjects.output.iter().map(|line| Bytes::from(line.as_bytes())));
+    for event in records.history.events().iter().filter(|event| subjects.operations.contains(&event.op)) {
+        match &event.kind {
+            EventKind::Invoke(
+                Op::Put { value, .. } | Op::Append { value, .. } | Op::Decide { value, .. },
+            )
+            | EventKind::Return(Outcome::Ok(Ret::Value(Some(value)))) => values.push(value.clone()),
+            EventKind::Invoke(Op::Cas { expected, value, .. }) => {
+                values.extend(expected.iter().chain([value]).cloned())
+            }
+            EventKind::Return(Outcome::Ok(Ret::Pairs(pairs))) => {
+                values.extend(pairs.iter().map(|(_, value)| value.clone()))
+            }
+            _ => {}
+        }
+    }
+    values
+}

@@ -1,0 +1,222 @@
+//! The user's own test: commands on a machine of their own, or in the [templates] of the services.
+//!
+//! | Phase | Commands |
+//! |---|---|
+//! | start-up, once the services are healthy | `first` |
+//! | load | `run`, or the drivers of a [folder] |
+//! | recovery, once the services are healthy again | `finally` |
+//!
+//! `step.rs` runs one command and judges its exit. `history.rs` records the operations that commands print.
+
+pub(crate) mod folder;
+mod history;
+mod step;
+mod templates;
+
+use std::cell::{Cell, OnceCell};
+use std::rc::Rc;
+
+use futures::FutureExt;
+use futures::future::{Either, LocalBoxFuture, join_all, select};
+use program::Node;
+use program::time::{sleep, timeout};
+use rand::Rng;
+
+use self::folder::{Folder, Role};
+use self::history::PrintedHistory;
+use self::step::Step;
+use crate::nodes::deployment::Deployment;
+use crate::nodes::lifecycle::Phase;
+use crate::nodes::machine::GuestMachine;
+use crate::nodes::node;
+use harness::history::records::SharedRecords;
+use harness::report::Ending;
+use harness::spec::{RunSpec, TestSpec};
+
+/// The share of runs in which the drivers may finish, if a folder has commands for both kinds of ends.
+const PATIENT_ENDS: f64 = 0.75;
+
+/// How far the test has come.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Progress {
+    Waiting,
+    /// Its first commands have run.
+    Prepared,
+    /// The commands of the load have ended by themselves, and nothing else needs the load.
+    Exhausted,
+    Done,
+}
+
+/// The test of one run. It outlives the crashes of its machine.
+pub(crate) struct Suite {
+    deployment: Rc<Deployment>,
+    spec: TestSpec,
+    folder: OnceCell<Folder>,
+    history: Option<PrintedHistory>,
+    has_clients: bool,
+    /// Clients and a quiet tail need the whole budget.
+    may_end_load: bool,
+    pub(crate) progress: Cell<Progress>,
+}
+
+/// The test during one boot of its machine.
+struct Session<'a> {
+    suite: &'a Rc<Suite>,
+    machine: GuestMachine,
+}
+
+impl Suite {
+    pub(crate) fn new(
+        deployment: &Rc<Deployment>,
+        run: &RunSpec,
+        spec: &TestSpec,
+        records: &SharedRecords,
+    ) -> Self {
+        let has_clients = run.world.clients > 0;
+        Self {
+            deployment: Rc::clone(deployment),
+            spec: spec.clone(),
+            folder: OnceCell::new(),
+            history: spec.history.as_ref().map(|_| PrintedHistory::new(records)),
+            has_clients,
+            may_end_load: !has_clients && run.checks.liveness.is_none() && run.expectations.is_empty(),
+            progress: Cell::new(Progress::Waiting),
+        }
+    }
+
+    /// The program of the test's machine.
+    pub(crate) async fn run(self: Rc<Self>) -> Result<(), String> {
+        let deployment = &self.deployment;
+        let session = Session { suite: &self, machine: node::boot_bare(deployment, self.spec.node).await? };
+        if deployment.phase() == Phase::StartUp {
+            deployment.until(|| deployment.are_services_settled()).await;
+            session.prepare().await?;
+            self.reach(Progress::Prepared);
+            deployment.until(|| deployment.phase() != Phase::StartUp).await;
+        }
+        let is_complete = session.load().await;
+        deployment.until(|| deployment.phase() == Phase::Recovery && deployment.are_services_settled()).await;
+        session.conclude(is_complete).await;
+        self.reach(Progress::Done);
+        Ok(())
+    }
+
+    fn has_folder(&self) -> bool {
+        self.spec.folder.is_some() || self.deployment.expander.commands.has_templates()
+    }
+
+    /// It is read when the services are first healthy.
+    fn folder(&self) -> &Folder {
+        self.folder.get_or_init(|| {
+            Folder::of_run(&self.deployment, &self.spec).unwrap_or_else(|error| {
+                self.deployment.end(Ending::BadInput(error.to_string()));
+                Folder::default()
+            })
+        })
+    }
+
+    fn reach(&self, progress: Progress) {
+        self.progress.set(progress);
+        self.deployment.announce();
+    }
+
+    fn steps<'a>(&'a self, key: &'static str, texts: &'a [String]) -> impl Iterator<Item = Step> {
+        texts.iter().map(move |text| {
+            Step::of_key(key, text, self.deployment.expander.command(text, self.spec.node), self.spec.node)
+        })
+    }
+
+    fn is_loading(&self) -> bool {
+        self.deployment.phase() == Phase::Load
+    }
+
+    /// A process takes almost no simulated time to start, so a loop without pauses would never end.
+    async fn pause(&self) {
+        sleep(self.spec.pause.mul_f64(Node::current().rng().random_range(0.5..1.5))).await;
+    }
+
+    /// Whether the commands that outlast the load may finish. Otherwise they are killed.
+    fn is_patient(&self) -> bool {
+        if self.has_folder() {
+            let has = |role| self.folder().steps(role).next().is_some();
+            return !has(Role::Eventually)
+                || has(Role::Finally) && Node::current().rng().random_bool(PATIENT_ENDS);
+        }
+        // Their exits are then the only verdict.
+        let is_judged = !self.spec.finally.is_empty() || self.history.is_some() || self.has_clients;
+        !is_judged && !self.deployment.has_asserted.get()
+    }
+}
+
+impl Session<'_> {
+    async fn prepare(&self) -> Result<(), String> {
+        let suite = self.suite;
+        suite.folder().declare(&suite.deployment);
+        for step in
+            suite.steps("first", &suite.spec.first).chain(suite.folder().draw(&[Role::First]).cloned())
+        {
+            self.run_in_time(&step).await;
+        }
+        self.machine.linux.sync_disk().await.map_err(|error| format!("its disk failed: {error}"))
+    }
+
+    /// Returns whether all commands of the load have ended by themselves.
+    async fn load(&self) -> bool {
+        let Suite { deployment, spec, .. } = &**self.suite;
+        let workers = self.workers();
+        let is_idle = workers.is_empty();
+        let recovery = deployment.until(|| !self.suite.is_loading()).boxed_local();
+        let unfinished = match select(join_all(workers), recovery).await {
+            Either::Left(_) => {
+                if self.suite.may_end_load && !is_idle {
+                    self.suite.reach(Progress::Exhausted);
+                }
+                return true;
+            }
+            Either::Right(((), unfinished)) => unfinished,
+        };
+        if !self.suite.is_patient() {
+            return false;
+        }
+        let is_complete = timeout(spec.timeout, unfinished).await.is_ok();
+        if !is_complete && !self.suite.has_folder() && !deployment.has_asserted.get() {
+            let seconds = spec.timeout.as_secs_f64();
+            deployment.end(Ending::Undecided(format!(
+                "`test.run` had not ended {seconds} s after the faults, and nothing else checks the run; add `test.finally`"
+            )));
+        }
+        is_complete
+    }
+
+    /// The tasks of the load. Dropping one kills its process.
+    fn workers(&self) -> Vec<LocalBoxFuture<'_, ()>> {
+        let suite = self.suite;
+        if suite.has_folder() {
+            return vec![self.drive().boxed_local()];
+        }
+        let copies = |step: Step| (1..=suite.spec.copies).map(move |copy| step.as_copy(copy));
+        let steps = suite.steps("run", &suite.spec.run).flat_map(copies);
+        steps.zip(1..).map(|(step, worker)| self.repeat(step, worker).boxed_local()).collect()
+    }
+
+    async fn repeat(&self, step: Step, worker: usize) {
+        while self.suite.is_loading() {
+            self.run(&step, worker).await;
+            if !self.suite.spec.repeats {
+                return;
+            }
+            self.suite.pause().await;
+        }
+    }
+
+    async fn conclude(&self, is_complete: bool) {
+        let suite = self.suite;
+        let after_any_end = suite.folder().steps(Role::Eventually);
+        let after_own_ends = suite.folder().steps(Role::Finally).filter(|_| is_complete);
+        for step in
+            after_any_end.chain(after_own_ends).cloned().chain(suite.steps("finally", &suite.spec.finally))
+        {
+            self.run_in_time(&step).await;
+        }
+    }
+}

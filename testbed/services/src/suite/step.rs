@@ -1,0 +1,212 @@
+//! One command of a test, from its start to its verdict.
+
+use std::future::pending;
+use std::rc::Rc;
+
+use contract::NodeId;
+use futures::FutureExt;
+use process::{Command, Exit};
+use program::spawn;
+use program::time::timeout;
+
+use super::Session;
+use super::history::HistoryWriter;
+use crate::nodes::lifecycle::Phase;
+use crate::nodes::machine::{ANSWER_BYTES_MAX, GuestMachine, GuestProcess};
+use crate::nodes::readiness::undecided;
+use harness::report::{Ending, PropertyKind, Violation};
+use harness::text::shown;
+
+/// The most words of an error that a signature keeps.
+const SIGNATURE_WORDS_MAX: usize = 5;
+
+#[derive(Clone)]
+pub(super) struct Step {
+    /// Its name in signatures: its key, or its file's name.
+    name: String,
+    /// Its name in messages.
+    text: String,
+    command: Command,
+    /// The node on which it runs.
+    node: NodeId,
+}
+
+impl Step {
+    pub(super) fn of_key(key: &str, text: &str, command: Command, node: NodeId) -> Self {
+        let text = shown(&Vec::from_iter(text.split_whitespace()).join(" "));
+        Self { name: key.to_owned(), text, command, node }
+    }
+
+    pub(super) fn of_file(name: &str, command: Command, node: NodeId) -> Self {
+        Self { name: shown(name), text: shown(name), command, node }
+    }
+
+    pub(super) fn as_copy(&self, number: u16) -> Self {
+        let mut copy = self.clone();
+        copy.command.environment.insert("SEEDBED_COPY".to_owned(), number.to_string());
+        copy
+    }
+
+    /// Its row in the table of properties.
+    pub(super) fn property(&self) -> String {
+        format!("`{}` succeeds", self.text)
+    }
+}
+
+/// A command that runs. Dropping it before its exit kills it. The children of one that has exited stay.
+struct RunningStep<'a> {
+    machine: &'a GuestMachine,
+    process: Rc<GuestProcess>,
+    has_exited: bool,
+}
+
+impl Drop for RunningStep<'_> {
+    fn drop(&mut self) {
+        if !self.has_exited {
+            self.machine.linux.kill(&self.process.child);
+        }
+    }
+}
+
+impl Session<'_> {
+    /// Runs a command of the load. Its operations are those of the `worker`'s clients. A failure never returns.
+    pub(super) async fn run(&self, step: &Step, worker: usize) {
+        self.dispatch(step, async move |session, step| session.run_here(step, worker).await).await;
+    }
+
+    /// Runs a command outside the load. A failure never returns.
+    pub(super) async fn run_in_time(&self, step: &Step) {
+        self.dispatch(step, async |session, step| session.run_here_in_time(step).await).await;
+    }
+
+    /// Calls `run` on the machine of a step.
+    async fn dispatch(&self, step: &Step, run: impl AsyncFnOnce(&Session<'_>, &Step) + 'static) {
+        let node = step.node;
+        if node == self.suite.spec.node {
+            return run(self, step).await;
+        }
+        let suite = Rc::clone(self.suite);
+        let step = step.clone();
+        let work =
+            |machine| async move { run(&Session { suite: &suite, machine }, &step).await }.boxed_local();
+        self.suite.deployment.run_on(node, Box::new(work)).await;
+    }
+
+    async fn run_here(&self, step: &Step, worker: usize) {
+        let disk_errors = || self.suite.deployment.node(step.node).disk_errors;
+        let before = disk_errors();
+        let mut running = self.start(step, worker).await;
+        let exit = running.process.finish().await;
+        running.has_exited = true;
+        // Only a machine that is not spared has such errors, and a command may give up on them.
+        if exit == Exit::Status(0) || disk_errors() == before {
+            self.judge(step, &running.process, exit).await;
+        }
+    }
+
+    async fn run_here_in_time(&self, step: &Step) {
+        let mut running = self.start(step, 0).await;
+        let limit = self.suite.spec.timeout;
+        if let Ok(exit) = timeout(limit, running.process.finish()).await {
+            running.has_exited = true;
+            return self.judge(step, &running.process, exit).await;
+        }
+        let message = format!("`{}` did not end within `test.timeout`, {} s", step.text, limit.as_secs_f64());
+        let violation = self.violation(step, &running.process, message, Some("timeout"));
+        let deployment = &self.suite.deployment;
+        if deployment.phase() == Phase::StartUp {
+            deployment.end(undecided(violation));
+        } else {
+            deployment.evaluate(&step.property(), PropertyKind::Always, false);
+            deployment.fail(step.node.into(), violation);
+        }
+        pending().await
+    }
+
+    async fn start(&self, step: &Step, worker: usize) -> RunningStep<'_> {
+        let deployment = Rc::clone(&self.suite.deployment);
+        deployment.output.mark(deployment.now(), step.node.into(), format!("runs `{}`", step.text));
+        let mut command = step.command.clone();
+        // The times of a history are those of its lines, so these must not wait in a buffer.
+        command.has_terminal = true;
+        let process = self.machine.launch(&command).await;
+        let mut writer = self.suite.history.as_ref().map(|history| HistoryWriter::new(history, worker));
+        let reader = Rc::clone(&process);
+        drop(spawn(async move {
+            while let Some(line) = reader.child.stdout.line(ANSWER_BYTES_MAX).await {
+                match writer.as_mut().map_or(Ok(false), |writer| writer.take(deployment.now(), &line)) {
+                    Ok(true) => {}
+                    Ok(false) => reader.record(&deployment, &line),
+                    Err(why) => {
+                        let what = format!("the test printed an invalid event: {why}: {}", shown(&line));
+                        deployment.end(Ending::BadInput(what));
+                    }
+                }
+            }
+            if let Some(writer) = writer {
+                writer.close(deployment.now());
+            }
+        }));
+        RunningStep { machine: &self.machine, process, has_exited: false }
+    }
+
+    async fn judge(&self, step: &Step, process: &GuestProcess, exit: Exit) {
+        let deployment = &self.suite.deployment;
+        deployment.evaluate(&step.property(), PropertyKind::Always, exit == Exit::Status(0));
+        if exit == Exit::Status(0) {
+            return;
+        }
+        let error = process.excerpt.borrow().errors().find_map(|line| Some((line.to_owned(), gist(line)?)));
+        let reason = error.as_ref().map_or(String::new(), |(line, _)| format!(": {line}"));
+        let message = format!("`{}` {exit}{reason}", step.text);
+        let violation = self.violation(step, process, message, error.as_ref().map(|(_, gist)| gist.as_str()));
+        deployment.fail(step.node.into(), violation);
+        pending().await
+    }
+
+    fn violation(
+        &self,
+        step: &Step,
+        process: &GuestProcess,
+        message: String,
+        cause: Option<&str>,
+    ) -> Violation {
+        let shape = cause.map_or_else(|| step.name.clone(), |cause| format!("{}/{cause}", step.name));
+        let mut violation = Violation::new("test", message).with_shape(shape);
+        process.excerpt.borrow().add_to(&mut violation, "the command");
+        // A request that fails has its cause in a server.
+        self.suite.deployment.add_last_errors(Some(step.node), &mut violation);
+        violation
+    }
+}
+
+/// The first words of an error, up to its data. They tell the failures of one command apart, so that shrinking does not
+/// trade a failed check for a missing file.
+fn gist(line: &str) -> Option<String> {
+    let is_plain = |word: &&str| {
+        let has_data = word.contains(|letter: char| letter.is_numeric() || "'\"`([{<=".contains(letter));
+        // The name of a test may have a number.
+        !has_data || word.contains("::")
+    };
+    let words = Vec::from_iter(line.split_whitespace().take_while(is_plain).take(SIGNATURE_WORDS_MAX));
+    // A slash would begin another part of the signature.
+    let words = Vec::from_iter(words.iter().filter_map(|word| word.rsplit('/').next()));
+    Some(words.join(" ").trim_end_matches([':', ',', '-', ' ']).to_owned()).filter(|gist| !gist.is_empty())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_gist_of_an_error_has_none_of_its_data() {
+        for (line, expected) in [
+            ("AssertionError: charged twice: ['o17']", Some("AssertionError: charged twice")),
+            ("FileNotFoundError: [Errno 2] No such file", Some("FileNotFoundError")),
+            ("FAILED ../here/audit.py::test_1 - assert 3 == 2", Some("FAILED audit.py::test_1 - assert")),
+            ("==== 1 failed in 0.01s ====", None),
+        ] {
+            assert_eq!(gist(line).as_deref(), expected);
+        }
+    }
+}
