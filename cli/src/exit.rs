@@ -1,6 +1,6 @@
 //! The exit status of the process.
 
-use testbed::Verdict;
+use testbed::report::Ending;
 
 /// The exit codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -10,7 +10,7 @@ pub(crate) enum Exit {
     Holds = 0,
     /// A check found a violation.
     Violation = 1,
-    /// Bad input or usage.
+    /// Bad input or usage. Bad input in one run overrides the results of all other runs.
     BadInput = 2,
     /// A checker or a budget ran out.
     Inconclusive = 3,
@@ -26,11 +26,12 @@ pub(crate) enum Exit {
 
 impl Exit {
     /// The exit code for one run.
-    pub(crate) fn of(verdict: &Verdict) -> Self {
-        match verdict {
-            Verdict::Ok => Self::Holds,
-            Verdict::Violation(_) => Self::Violation,
-            Verdict::Inconclusive { .. } => Self::Inconclusive,
+    pub(crate) fn of(ending: &Ending) -> Self {
+        match ending {
+            Ending::Passed => Self::Holds,
+            Ending::Violation(_) => Self::Violation,
+            Ending::BadInput(_) => Self::BadInput,
+            _ => Self::Inconclusive,
         }
     }
 }

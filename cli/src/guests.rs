@@ -123,29 +123,34 @@ pub(crate) fn warn_of_misses(spec: &RunSpec) {
 /// The commands, and all else that decides what they do.
 fn listing(all: &[CommandSpec], spec: &RunSpec) -> String {
     let options = spec.system.options.as_object().into_iter().flatten();
-    let mut lines = Vec::from_iter(options.map(|(name, value)| format!("with {{{name}}} = {value}")));
+    let mut sources = Vec::new();
+    let mut conditions = Vec::from_iter(options.map(|(name, value)| format!("with {{{name}}} = {value}")));
     for (index, commands) in all.iter().enumerate() {
         let texts =
             commands.commands().map(|command| command.split_whitespace().collect::<Vec<_>>().join(" "));
+        let tests = commands.test.iter().flat_map(|test| &test.folder).map(String::as_str);
+        let folders = tests.chain(commands.has_templates().then_some(ServiceSpec::TEMPLATES));
+        add_new(&mut sources, texts.chain(folders.map(|folder| format!("the commands in {folder}"))));
+
         let settings = commands.variables_and_files().map(|(name, text)| format!("with {name} = {text:?}"));
         let flags = commands.first_flags().map(|flags| format!("with first flags {flags}"));
-        let tests =
-            commands.test.iter().flat_map(|test| &test.folder).map(|it| format!("the commands in {it}"));
         let folder = (index == 0).then(|| format!("with {{here}} = {}", commands.folder.display()));
-        let all =
-            texts.chain(tests).chain(container_lines(commands)).chain(flags).chain(settings).chain(folder);
         let of_shelf = commands.shelf.iter().flat_map(|it| it.programs.iter().chain(&it.python_drivers));
-        let all = all.chain(of_shelf.map(|folder| format!("with the programs in {}", folder.display())));
-        let new = Vec::from_iter(all.filter(|line| !lines.contains(line)));
-        lines.extend(new);
+        let of_shelf = of_shelf.map(|folder| format!("with the programs in {}", folder.display()));
+        let of_containers = container_lines(commands).into_iter();
+        add_new(&mut conditions, of_containers.chain(flags).chain(settings).chain(folder).chain(of_shelf));
     }
-    lines.sort_by_key(|line| line.starts_with("with "));
-    Vec::from_iter(lines.iter().map(|line| format!("  {}", one_line(line)))).join("\n")
+    Vec::from_iter(sources.iter().chain(&conditions).map(|line| format!("  {}", one_line(line)))).join("\n")
+}
+
+/// Appends those of `more` that `lines` lacks.
+fn add_new(lines: &mut Vec<String>, more: impl Iterator<Item = String>) {
+    let new = Vec::from_iter(more.filter(|line| !lines.contains(line)));
+    lines.extend(new);
 }
 
 fn container_lines(commands: &CommandSpec) -> BTreeSet<String> {
     let mut lines = BTreeSet::new();
-    lines.extend(commands.has_templates().then(|| format!("the commands in {}", ServiceSpec::TEMPLATES)));
     for container in commands.containers() {
         lines.insert(format!("with the image {} = {}", container.image, container.digest));
         for volume in &container.volumes {

@@ -8,12 +8,13 @@
 
 use std::io::{self, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError};
+use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
 use std::sync::{Arc, LazyLock, Mutex, Once, OnceLock};
 use std::time::Duration;
 use std::{panic, process, thread};
 
 use testbed::Exceeded;
+use testbed::batch::{Runner, Workers};
 
 use crate::exit::Exit;
 use crate::stopwatch::Stopwatch;
@@ -24,6 +25,8 @@ pub(crate) const PATIENCE: Duration = Duration::from_millis(1500);
 /// It leaves the kernel some time to free the memory.
 const DEADLINE: Duration = Duration::from_millis(2500);
 const POLL: Duration = Duration::from_millis(50);
+/// A [followed](follow) thread waits while this many messages are queued, so a slow disk cannot fill the memory.
+const QUEUED_MAX: usize = 1024;
 
 static STOP: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 /// Starts with the first signal, if that has a deadline.
@@ -63,20 +66,38 @@ pub(crate) fn cancellation() -> Option<Exceeded> {
     is_requested().then_some(Exceeded::Cancelled)
 }
 
+/// A runner that a signal interrupts.
+pub(crate) fn runner(workers: &dyn Workers) -> Runner<'_> {
+    stop_on_interrupt();
+    Runner::new(workers).with_interruption(is_requested)
+}
+
 /// Waits for work that cannot poll. After [`PATIENCE`] it returns `None`, and the work ends with the process.
 pub(crate) fn wait_for<T: Send + 'static>(work: impl FnOnce() -> T + Send + 'static) -> Option<T> {
     if is_older_than(PATIENCE) {
         return None;
     }
-    // Nothing is sent. The channel closes when the work returns or panics.
-    let (sender, running) = mpsc::channel::<()>();
-    let worker = thread::spawn(move || {
-        let _sender = sender;
-        work()
-    });
-    while running.recv_timeout(POLL) == Err(RecvTimeoutError::Timeout) {
-        if is_older_than(PATIENCE) {
-            return None;
+    follow(PATIENCE, |_: &SyncSender<()>| work(), |_| ())
+}
+
+/// Does `work` on another thread. `take` gets its messages on this thread, and `None` while there are none.
+///
+/// Returns `None` if the work is silent once a signal is as old as `patience`. The work then ends with the process.
+pub(crate) fn follow<M: Send + 'static, T: Send + 'static>(
+    patience: Duration,
+    work: impl FnOnce(&SyncSender<M>) -> T + Send + 'static,
+    mut take: impl FnMut(Option<M>),
+) -> Option<T> {
+    let (sender, messages) = mpsc::sync_channel(QUEUED_MAX);
+    // A scope would wait for a run that cannot poll.
+    let worker = thread::spawn(move || work(&sender));
+    loop {
+        match messages.recv_timeout(POLL) {
+            Ok(message) => take(Some(message)),
+            Err(RecvTimeoutError::Timeout) if is_older_than(patience) => return None,
+            Err(RecvTimeoutError::Timeout) => take(None),
+            // The work has returned or panicked.
+            Err(RecvTimeoutError::Disconnected) => break,
         }
     }
     Some(worker.join().unwrap_or_else(|payload| panic::resume_unwind(payload)))

@@ -12,13 +12,14 @@ use testbed::checker::formats::{Format, FormatError};
 use testbed::checker::isolation::IsolationLevel;
 use testbed::checker::models::AnyModel;
 use testbed::replay::ReplayError;
+use testbed::report::Ending;
 use testbed::scenario::{Diagnostic, ScenarioError, nearest};
 use testbed::storage::inspect::NotOurs;
 
 use crate::file_kind::FileKind;
 use crate::scenarios;
 use crate::term::{OutputStream, Style, Terminal};
-use crate::text::sanitize;
+use crate::text::{one_line, sanitize};
 
 /// Why a command could not do its work.
 #[derive(Debug)]
@@ -29,6 +30,13 @@ pub(crate) enum Problem {
     Replay(ReplayError),
     /// A history that is invalid or does not fit the model.
     History(Box<BadHistory>),
+    /// A run that ended with bad input.
+    BadInput {
+        /// Names the run, as in `seed 7`.
+        run: String,
+        /// What is wrong.
+        why: String,
+    },
     /// A scenario whose runs leave no history.
     NotRecorded(NotRecorded),
     /// A folder without a store in it.
@@ -107,6 +115,15 @@ impl Problem {
         Self::Refused { what: what.into(), help: help.into() }
     }
 
+    pub(crate) fn bad_input(run: impl Display, why: &str) -> Self {
+        Self::BadInput { run: run.to_string(), why: why.to_owned() }
+    }
+
+    /// Refuses a run that ended with bad input. `run` names it.
+    pub(crate) fn check_input(run: impl Display, ending: &Ending) -> Result<(), Self> {
+        if let Ending::BadInput(why) = ending { Err(Self::bad_input(run, why)) } else { Ok(()) }
+    }
+
     /// The error for a file that is recognisably not of the `wanted` kind.
     pub(crate) fn of_wrong_kind(path: &Path, wanted: FileKind) -> Option<Self> {
         let kind = FileKind::of_file(path).filter(|kind| *kind != wanted)?;
@@ -134,6 +151,11 @@ impl Problem {
                 Some(problem) => problem.show(term),
                 None => bad.show(term),
             },
+            Self::BadInput { run, why } => error_line(
+                term,
+                one_line(&format!("bad input in {run}: {why}")),
+                Some("such a run cannot be judged; correct the scenario, or the program that is named".to_owned()),
+            ),
             Self::NotRecorded(why) => {
                 error_line(term, "`--history` has nothing to write", Some(why.to_string()));
             }

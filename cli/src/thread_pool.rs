@@ -3,7 +3,7 @@
 use std::num::NonZero;
 use std::{panic, thread};
 
-use testbed::shrink::{Shared, Workers};
+use testbed::batch::{Shared, Workers};
 
 /// Runs each batch of jobs on at most this many threads, which end with the batch.
 pub(crate) struct ThreadPool(usize);

@@ -344,7 +344,7 @@ HTTPServer(('', 8080), Handler).serve_forever()";
         );
     }
     dir.write("t/client.py", "input(); print('{\"type\": \"fine\"}')");
-    has(&dir.line("run t/scenario.toml").exits(3).out, &["cannot use the answer", "needs a \"type\""]);
+    has(&dir.line("run t/scenario.toml").exits(2).out, &["cannot use the answer", "needs a \"type\""]);
 }
 
 #[test]

@@ -6,17 +6,18 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use testbed::batch::{Runner, Shared, Workers};
 use testbed::programs::Testbed;
 use testbed::registry::Protocol;
 use testbed::replay::{ReplayFile, SavedRun};
-use testbed::report::Finding;
+use testbed::report::{Ending, Violation};
 use testbed::scenario::{Scenario, Seeds, Source};
 use testbed::show::{self, Logging};
-use testbed::shrink::{Effort, Shared, ShrunkRun, Workers, shrink_spec_apart};
+use testbed::shrink::{Effort, ShrunkRun, shrink_on};
 use testbed::sweep::{Caveat, Sweep, Tally, Work};
 use testbed::timeline::Keep;
 use testbed::view::page;
-use testbed::{RunContext, Seed, Verdict, registry, run_spec};
+use testbed::{RunContext, Seed, registry, run_spec};
 
 /// The environment variable that names a replay. The test that saved the replay runs it instead of its seeds.
 const REPLAY: &str = "SEEDBED_REPLAY";
@@ -154,8 +155,8 @@ impl Trial {
     /// Runs the test. `setup` registers the programs, and is called again for each seed.
     ///
     /// # Panics
-    /// If a seed fails; the message gives the reason and the command to rerun it. Also if the settings are invalid, no
-    /// client got an answer, or a required situation was not reached.
+    /// If a seed fails; the message gives the reason and the command to rerun it. Also if the settings are invalid, a
+    /// run had bad input, no client got an answer, or a required situation was not reached.
     #[track_caller]
     pub fn run(self, setup: impl Fn(&mut Testbed) + Send + Sync + 'static) {
         let (is_strict, allowed) = (self.is_strict, self.allowed.clone());
@@ -271,6 +272,9 @@ impl Trial {
         let mut sweep = Sweep::new(&work);
         let failure = sweep.run_until_failure(&ThreadPerCorePool).unwrap_or_else(|error| panic!("{error}"));
         let Some(record) = failure else {
+            if let Some(bad) = &sweep.scenarios[0].bad_input {
+                panic!("seed {} has bad input: {}", bad.first, bad.why);
+            }
             let shows_nothing = sweep.caveats_of(&sweep.scenarios[0]).contains(&Caveat::OnlyKnownFindings);
             assert!(!shows_nothing, "no run passed, and known findings may hide others");
             let missed = sweep.scenarios[0].properties.missed();
@@ -284,28 +288,29 @@ impl Trial {
                 "seed {seed} ran differently the second time: the test is not deterministic\n{difference}"
             );
         }
-        let finding = record.finding().expect("the report of a failed run should describe its violation");
-        panic!("{}", self.failure_message(scenario, seed, finding));
+        let violation = record.violation().expect("the report of a failed run should describe its violation");
+        panic!("{}", self.failure_message(scenario, seed, violation));
     }
 
     /// Shrinks and saves a failure, and returns the test's failure message.
-    fn failure_message(&self, scenario: &Scenario, seed: Seed, finding: &Finding) -> String {
+    fn failure_message(&self, scenario: &Scenario, seed: Seed, violation: &Violation) -> String {
         let source = scenario.source().clone();
         let spec = scenario.spec(seed, None).expect("rebuilding the run of the failed seed should succeed");
         let shrunk = (!self.shrink_for.is_zero()).then(|| {
-            shrink_spec_apart(
+            let known = scenario.known_findings();
+            shrink_on(
+                &Runner::new(&ThreadPerCorePool),
                 &spec,
-                scenario.known_findings(),
+                known,
                 Effort::default(),
-                &ThreadPerCorePool,
                 until(self.shrink_for),
             )
             .expect("the failing seed should fail again when it is shrunk")
         });
-        let mut text = format!("seed {seed} fails\n{}", reason(finding));
+        let mut text = format!("seed {seed} fails\n{}", reason(violation));
         let spec = match shrunk {
             None => spec,
-            Some(ShrunkRun { spec, report, before, after, cut_short, .. }) => {
+            Some(ShrunkRun { spec, report, violation, before, after, cut_short, .. }) => {
                 let faults = counted(after.faults, "fault");
                 text += &if scenario.has_clients() {
                     let operations = counted(after.operations, "operation");
@@ -319,9 +324,7 @@ impl Trial {
                 if cut_short {
                     text += "  shrinking stopped early; a longer `shrink_for` may find a smaller run\n";
                 }
-                if let Verdict::Violation(finding) = &report.verdict {
-                    text += &reason(finding);
-                }
+                text += &reason(&violation);
                 for fired in report.faults() {
                     let _ = writeln!(text, "  {fired}");
                 }
@@ -342,8 +345,8 @@ impl Trial {
         format!("{}run it again: {}\n", self.replay_to_page(&replay, &file).1, self.replay_command(&file))
     }
 
-    /// Runs a replay and writes its page. Returns the verdict and a line with the page's path.
-    fn replay_to_page(&self, replay: &SavedRun, file: &Path) -> (Verdict, String) {
+    /// Runs a replay and writes its page. Returns the ending and a line with the page's path.
+    fn replay_to_page(&self, replay: &SavedRun, file: &Path) -> (Ending, String) {
         let filter =
             std::env::var(LOG).ok().map(|text| text.parse().unwrap_or_else(|error| panic!("{LOG}: {error}")));
         let logging = filter.map(|filter| Logging { filter, echo: Box::new(|line| println!("{line}")) });
@@ -356,7 +359,7 @@ impl Trial {
             Ok(()) => format!("see it: {}\n", path.display()),
             Err(error) => format!("the page was not saved: {error}\n"),
         };
-        (run.report.verdict, line)
+        (run.ending, line)
     }
 
     fn file(&self, extension: &str) -> PathBuf {
@@ -397,11 +400,12 @@ impl Trial {
     }
 
     fn judge_replay(&self, replay: &SavedRun, path: &Path) {
-        let (verdict, page) = self.replay_to_page(replay, path);
-        if let Verdict::Violation(finding) = &verdict {
-            panic!("the replay fails\n{}{page}", reason(finding));
+        let (ending, page) = self.replay_to_page(replay, path);
+        match ending {
+            Ending::Violation(violation) => panic!("the replay fails\n{}{page}", reason(&violation)),
+            Ending::BadInput(why) => panic!("the replay has bad input: {why}\n{page}"),
+            other => println!("the replay does not fail any more: {}\n{page}", testbed::Verdict::from(other)),
         }
-        println!("the replay does not fail any more: {verdict}\n{page}");
     }
 }
 
@@ -420,9 +424,9 @@ fn counted(number: usize, noun: &str) -> String {
     format!("{number} {noun}{}", if number == 1 { "" } else { "s" })
 }
 
-fn reason(finding: &Finding) -> String {
-    let mut text = format!("  {}\n", finding.message);
-    for line in &finding.evidence {
+fn reason(violation: &Violation) -> String {
+    let mut text = format!("  {}\n", violation.message);
+    for line in &violation.evidence {
         let _ = writeln!(text, "    {line}");
     }
     text

@@ -4,7 +4,6 @@
 //! is the chance of failure at that moment. Two thirds of the moments are evenly spaced. The others narrow down
 //! the steepest rises.
 
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use contract::{Seed, Time};
@@ -14,13 +13,14 @@ use sim::rng::{Keys, Purpose};
 use timeline::Keep;
 use view::story::{self, Step};
 
+use crate::batch::{RunLimits, Runner, Workers};
 use crate::plan::{Branch, Draw, Kind};
 use crate::planning::branch::strikes;
-use crate::registry::{is_program, run_spec};
-use crate::report::{FindingKind, Report, Verdict};
+use crate::registry::is_program;
+use crate::report::{FindingKind, Fired, Violation};
 use crate::scenario::Scenario;
 use crate::show::record;
-use crate::shrink::{DoesNotFail, Workers};
+use crate::shrink::DoesNotFail;
 
 pub use crate::compat::explain;
 
@@ -107,18 +107,18 @@ pub fn explain_spec(
 ) -> Result<Explanation, DoesNotFail> {
     // A timeline knows the time of a monitor's violation only if it follows the events. It need not keep them.
     let (original, timeline) = record(spec, Keep { events: 1, ..Keep::default() }, None);
-    let Verdict::Violation(finding) = &original.report.verdict else {
+    let Some(violation) = original.ending.violation() else {
         return Err(DoesNotFail { verdict: original.report.verdict });
     };
     // Futures are planned in the time of the spec, and the explanation is told in that of the run.
-    let mut report = Report { fired: original.fired_in_spec_time(), ..original.report.clone() };
-    let failed_at = timeline.blame.map_or(report.simulated, |blame| blame.at);
+    let mut fired = original.fired_in_spec_time();
+    let failed_at = timeline.blame.map_or(original.report.simulated, |blame| blame.at);
     let failure = original.spec_time(failed_at);
     let mut base = spec.clone();
     // Some checks (liveness, locks, costs, expectations) fail only at the end of a run, so reruns must be full length.
     // For any other check, a rerun can stop soon after the time of the original failure.
     let is_judged_at_end = matches!(
-        finding.kind(),
+        violation.kind,
         FindingKind::Liveness | FindingKind::StuckLock | FindingKind::Cost | FindingKind::Expectation
     );
     if !is_judged_at_end {
@@ -130,7 +130,7 @@ pub fn explain_spec(
         // extend those faults by `GRACE` too.
         if spec.quiet_from == spec.until {
             base.quiet_from = base.until;
-            for fired in &mut report.fired {
+            for fired in &mut fired {
                 let action = fired.action.as_mut().filter(|action| action.kind != Kind::Swizzle);
                 if let Some(Draw::Fixed(lasts)) = action.and_then(|action| action.lasts.as_mut())
                     && fired.at + *lasts >= spec.until
@@ -143,19 +143,20 @@ pub fn explain_spec(
     let futures = FailureProbabilityEstimator {
         scenario,
         base,
-        report: &report,
+        fired: &fired,
+        violation,
         is_judged_at_end,
         count: resolution.futures,
     };
+    let runner = Runner::new(workers);
     let mut measure = |at| {
-        let chance = futures.chance(at, workers);
+        let chance = futures.chance(at, &runner);
         progress();
         chance
     };
     let mut curve: Vec<Chance> =
         evenly(Time(failure.0 + 1), u64::from(resolution.moments) * 2 / 3).map(&mut measure).collect();
-    let faults =
-        strikes(&report.fired, spec.branches()).into_iter().filter(|strike| strike.entry.fault().is_some());
+    let faults = strikes(&fired, spec.branches()).into_iter().filter(|strike| strike.entry.fault().is_some());
     let edges: Vec<Time> = faults.flat_map(|strike| [strike.at, Time(strike.at.0 + 1)]).collect();
     while curve.len() < resolution.moments as usize
         && let Some((index, at)) = next_moment(&curve, &edges)
@@ -184,36 +185,39 @@ pub fn explain_spec(
 struct FailureProbabilityEstimator<'a> {
     scenario: &'a Scenario,
     base: RunSpec,
-    report: &'a Report,
+    /// The faults and the violation of the original run.
+    fired: &'a [Fired],
+    violation: &'a Violation,
     is_judged_at_end: bool,
     count: u32,
 }
 
 impl FailureProbabilityEstimator<'_> {
-    fn chance(&self, at: Time, workers: &dyn Workers) -> Chance {
+    fn chance(&self, at: Time, runner: &Runner<'_>) -> Chance {
+        let futures =
+            runner.collect(0..self.count, |number, limits| self.fails(at, *number, limits), |_| false);
+        let failed = futures.into_iter().filter(|fails| *fails).count();
+        Chance { at, share: failed as f64 / f64::from(self.count) }
+    }
+
+    /// Runs one future of the moment `at`.
+    fn fails(&self, at: Time, number: u32, limits: &RunLimits<'_>) -> bool {
         let pace = self.base.branches().rfind(|branch| branch.at <= at).map_or(1.0, |branch| branch.pace);
-        let failed = AtomicU32::new(0);
-        workers.until(self.count as usize, &|number| {
-            // Use the same seeds for every branch time `at`. A difference between two estimates then comes from the
-            // events between their branch times, not from the choice of seeds.
-            let seed = Seed(Keys::new(self.base.seed).key(Purpose::new("future"), number as u64));
-            let mut spec =
-                self.scenario.branch_spec(&self.base, &self.report.fired, Branch { at, seed, pace });
-            // A shrunk run executes only the client operations listed in `spec.only`. Add the operations that arrive
-            // after `at` to that list. Skip this step for a user's program, which may number its operations
-            // differently.
-            if let Some(only) = spec.only.as_deref().filter(|_| !is_program(&spec.system.name)) {
-                spec.only = Some([only, &spec.arrivals_after(at)].concat());
-            }
-            let fails = match run_spec(&spec, RunContext::default()).report.verdict {
-                verdict if self.is_judged_at_end => verdict.agrees(&self.report.verdict),
-                // Any violation counts, because a different check may detect the same damage first.
-                verdict => matches!(verdict, Verdict::Violation(_)),
-            };
-            failed.fetch_add(fails.into(), Ordering::Relaxed);
-            false
-        });
-        Chance { at, share: f64::from(failed.into_inner()) / f64::from(self.count) }
+        // Use the same seeds for every branch time `at`. A difference between two estimates then comes from the
+        // events between their branch times, not from the choice of seeds.
+        let seed = Seed(Keys::new(self.base.seed).key(Purpose::new("future"), u64::from(number)));
+        let mut spec = self.scenario.branch_spec(&self.base, self.fired, Branch { at, seed, pace });
+        // A shrunk run executes only the client operations listed in `spec.only`. Add the operations that arrive
+        // after `at` to that list. Skip this step for a user's program, which may number its operations differently.
+        if let Some(only) = &spec.only
+            && !is_program(&spec.system.name)
+        {
+            spec.only = Some([only.as_slice(), &spec.arrivals_after(at)].concat());
+        }
+        let Ok(run) = limits.run(&spec, RunContext::default()) else { return false };
+        let Some(violation) = run.ending.violation() else { return false };
+        // Before the end, any violation counts, because a different check may detect the same damage first.
+        !self.is_judged_at_end || violation.signature == self.violation.signature
     }
 }
 

@@ -1,13 +1,13 @@
 //! The testbed: from a scenario and a seed to a verdict.
 //!
 //! ```text
-//! Scenario + Seed → RunSpec → World { nodes, clients, nemesis } → History → Verdict → Report, Replay
+//! Scenario + Seed → RunSpec → World { nodes, clients, nemesis } → History → Ending → Report, Replay
 //! ```
 //!
 //! Reading order: [`scenario`] (the input), [`spec`] (a scenario with its random choices made), [`run_spec`],
 //! [`workload`], [`nemesis`], [`watch`] and [`monitor`], then [`report`], [`replay`] with its [`trail`],
-//! [`shrink`](mod@shrink) and [`sweep`]. [`hunt`] and [`explain`](mod@explain) branch runs. [`registry`] maps names to
-//! types.
+//! [`shrink`](mod@shrink) and [`sweep`]. [`hunt`] and [`explain`](mod@explain) branch runs. Each of these searches
+//! makes its runs through [`batch`]. [`registry`] maps names to types.
 //!
 //! The default feature `built-in` has the protocols and the storage engines, and `explore` has the explorer. Programs
 //! need neither.
@@ -21,6 +21,7 @@
 //! println!("{}", run_spec(&spec, RunContext::default()).report.verdict);
 //! ```
 
+pub mod batch;
 pub mod compare;
 mod compat;
 pub mod explain;

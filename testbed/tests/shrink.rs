@@ -43,7 +43,7 @@ fn signature(verdict: &Verdict) -> &str {
 }
 
 /// Two threads that take jobs as they can.
-struct TwoThreadPool;
+pub(crate) struct TwoThreadPool;
 
 impl Workers for TwoThreadPool {
     fn until(&self, jobs: usize, job: &(dyn Fn(usize) -> bool + Sync)) {

@@ -1,6 +1,7 @@
 //! Scenarios, plans, runs, sweeps, shrinking and exploration.
 
 mod audits;
+mod batch;
 mod branches;
 mod client_faults;
 mod courses;

@@ -1,15 +1,14 @@
 //! `seedbed budget`: learns what operations cost under faults, and prints `check.cost` and `check.usual`.
 
 use std::path::PathBuf;
-use std::sync::{Mutex, OnceLock};
 
 use clap::{Args, ValueHint};
 use serde_json::{Map, json};
+use testbed::batch::{RunLimits, Runner};
 use testbed::cost::COSTS;
-use testbed::report::FindingKind;
-use testbed::scenario::{Scenario, Seeds};
-use testbed::shrink::Workers;
-use testbed::{RunContext, RunResult, Seed, Verdict, usual};
+use testbed::report::{Ending, FindingKind};
+use testbed::scenario::Seeds;
+use testbed::{RunContext, RunResult, RunSpec, Seed, Verdict, usual};
 
 use super::reproduce;
 use super::sweep::progress::{ProgressReporter, RunCounts};
@@ -54,19 +53,36 @@ pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
         ));
     }
     let scenario = scenarios::load_row(&args.scenario, &[], args.row.as_deref())?;
-    let runs: Vec<_> = (0..args.seeds.len()).map(|_| OnceLock::new()).collect();
-    let (progress, watch) =
-        (Mutex::new(ProgressReporter::start(Some(args.seeds.len()), None, None, term)), Stopwatch::start());
-    ThreadPool::of(args.jobs).until(runs.len(), &|index| {
-        progress
-            .lock()
-            .expect("a worker panicked while holding the progress lock")
-            .tick(watch.elapsed(), || RunCounts { runs: index as u64, violations: 0 });
-        runs[index].get_or_init(|| costs(&scenario, args.seeds.get(index as u64))).is_err()
+    let pool = ThreadPool::of(args.jobs);
+    let watch = Stopwatch::start();
+    let mut progress = ProgressReporter::start(Some(args.seeds.len()), None, None, term);
+    let mut ended = 0;
+    let runner = Runner::new(&pool).with_progress(move || {
+        ended += 1;
+        progress.tick(watch.elapsed(), || RunCounts { runs: ended, violations: 0 });
     });
-    drop(progress);
-    let (mut runs, values): (Vec<_>, Vec<_>) =
-        runs.into_iter().map_while(OnceLock::into_inner).collect::<Result<_, _>>()?;
+    let (mut runs, mut values, mut failure) = (Vec::new(), Vec::new(), None);
+    runner.in_order(
+        args.seeds.iter(),
+        |seed, limits| scenario.spec(*seed, None).map(|spec| Sample::of(&spec, limits)),
+        |sample| matches!(sample, Sample::Failed(..)),
+        |sample| match sample {
+            Sample::Passed { costs, usual } => {
+                runs.push(costs);
+                values.push(usual);
+            }
+            Sample::Failed(seed, ending) => failure = Some((seed, ending)),
+        },
+    )?;
+    drop(runner);
+    if let Some((seed, ending)) = failure {
+        Problem::check_input(format_args!("seed {seed}"), &ending)?;
+        let help = format!(
+            "budgets are learnt from runs that pass; see {}",
+            reproduce(scenario.source(), &ScenarioChanges::default(), seed)
+        );
+        return Err(Problem::refused(format!("seed {seed}: {}", Verdict::from(ending)), help));
+    }
     let claims = usual::learn(&values);
     let mut table_lines = vec![["per operation", "median", "p99", "highest"].map(str::to_owned).to_vec()];
     let (mut budgets, mut document) = (Vec::new(), Map::new());
@@ -98,21 +114,28 @@ pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
     Ok(Exit::Holds)
 }
 
-/// The costs of one run, and its values for the usual claims.
-fn costs(scenario: &Scenario, seed: Seed) -> Result<([f64; COSTS.len()], Vec<f64>), Problem> {
-    let RunResult { report, measurements, .. } =
-        testbed::run_spec(&scenario.spec(seed, None)?, RunContext::default());
-    match &report.verdict {
-        Verdict::Ok => {}
+/// The facts that a budget needs of one run.
+enum Sample {
+    Passed {
+        /// In the order of [`COSTS`].
+        costs: Vec<f64>,
+        /// Its values for the usual claims.
+        usual: Vec<f64>,
+    },
+    Failed(Seed, Ending),
+}
+
+impl Sample {
+    fn of(spec: &RunSpec, limits: &RunLimits<'_>) -> Self {
+        let RunResult { ending, report, measurements, .. } = match limits.run(spec, RunContext::default()) {
+            Ok(run) => run,
+            Err(unfinished) => return Self::Failed(spec.seed, Ending::Limit(unfinished)),
+        };
         // This command computes a new cost budget. So accept a run whose only violation is exceeding the old budget.
-        Verdict::Violation(finding) if finding.kind() == FindingKind::Cost => {}
-        other => {
-            let help = format!(
-                "budgets are learnt from runs that pass; see {}",
-                reproduce(scenario.source(), &ScenarioChanges::default(), seed)
-            );
-            return Err(Problem::refused(format!("seed {seed}: {other}"), help));
+        if ending != Ending::Passed && ending.violation().is_none_or(|it| it.kind != FindingKind::Cost) {
+            return Self::Failed(spec.seed, ending);
         }
+        let costs = COSTS.iter().map(|cost| cost.of(&report)).collect();
+        Self::Passed { costs, usual: usual::values(&measurements) }
     }
-    Ok((COSTS.map(|cost| cost.of(&report)), usual::values(&measurements)))
 }

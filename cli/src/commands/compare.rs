@@ -7,14 +7,13 @@ mod variants;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use testbed::batch::RunLimits;
 use testbed::compare::{Cell, Conclusion, Outcome, Setting, Variants, engine_memory};
 use testbed::metrics::METRICS;
-use testbed::scenario::ScenarioError;
+use testbed::report::Ending;
 use testbed::show::{self, Curves};
-use testbed::shrink::Workers;
 use testbed::timeline::Keep;
 use testbed::view::measures;
 use testbed::{RunContext, RunSpec, Seed};
@@ -25,7 +24,7 @@ use super::{reject_unreachable_bug, reproduce};
 use crate::args::CompareArgs;
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
-use crate::interrupt::{self, stop_on_interrupt};
+use crate::interrupt;
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::scenarios;
@@ -46,6 +45,8 @@ struct Comparison<'a> {
     whole_runs: Vec<Vec<Outcome>>,
     /// The curves of each variant; empty unless a report was requested.
     curves: Vec<Curves>,
+    /// The first run with bad input.
+    bad_input: Option<Problem>,
     interrupted: bool,
     took: Duration,
 }
@@ -147,6 +148,9 @@ pub(crate) fn run(args: &CompareArgs, term: &Terminal) -> Result<Exit, Problem> 
     let out = Terminal::people(args.json);
     term.write(out, &summary::text(&comparison, out, term));
     args.page.write(term, || vec![page::chapter(&comparison).pack(None, 1)])?;
+    if let Some(problem) = comparison.bad_input {
+        return Err(problem);
+    }
     let wrong = comparison.variants.outcomes.iter().flatten().any(|outcome| outcome.wrong.is_some());
     Ok(match (comparison.interrupted, wrong) {
         (true, _) => Exit::Interrupted,
@@ -160,60 +164,80 @@ fn compare<'a>(
     experiment: Experiment,
     term: &Terminal,
 ) -> Result<Comparison<'a>, Problem> {
-    let (Experiment { cells, seeds, .. }, watch, stop) =
-        (&experiment, Stopwatch::start(), stop_on_interrupt());
+    let Experiment { cells, seeds, .. } = &experiment;
+    let watch = Stopwatch::start();
     let total = usize::try_from(seeds.len()).unwrap_or(usize::MAX).saturating_mul(cells.len());
     let mut curves = Vec::new();
     if args.page.is_wanted() {
         let interval = measures::interval(experiment.specs[0].until);
         curves.resize_with(cells.len(), || Mutex::new(Curves::new(interval)));
     }
-    let progress = Mutex::new((Vec::<(usize, Result<_, ScenarioError>)>::new(), ProgressLine::new(term)));
-    // Every variant runs a seed before the next seed starts, so that an interrupted comparison has results for all.
-    ThreadPool::of(args.jobs).until(total, &|index| {
-        let (cell, seed) = (index % cells.len(), seeds.get((index / cells.len()) as u64));
-        let outcomes =
-            cells[cell].scenario.spec(seed, args.changes.bug).map(|spec| run_cell(&spec, curves.get(cell)));
-        let Some(outcomes) = outcomes.transpose() else { return true };
-        let (failed, (results, line)) = (outcomes.is_err(), &mut *progress.lock().expect(POISONED));
-        results.push((index, outcomes));
-        line.show(format!("{} of {} runs", count(results.len() as u64), count(total as u64)));
-        failed || stop.load(Ordering::Relaxed)
+    let pool = ThreadPool::of(args.jobs);
+    let mut line = ProgressLine::new(term);
+    let mut ended = 0;
+    let runner = interrupt::runner(&pool).with_progress(move || {
+        ended += 1;
+        line.show(format!("{} of {} runs", count(ended), count(total as u64)));
     });
-    let (mut results, _) = progress.into_inner().expect(POISONED);
-    results.sort_by_key(|(index, _)| *index);
-    // A cancelled run leaves a gap.
-    let before_gap = (0..).zip(&results).take_while(|(expected, (index, _))| expected == index).count();
-    let complete_seeds = before_gap / cells.len();
-    let interrupted = results.len() < total;
+    // Every variant runs a seed before the next seed starts, so that an interrupted comparison has results for all.
+    let tasks = seeds.iter().flat_map(|seed| (0..cells.len()).map(move |cell| (seed, cell)));
+    let mut runs = Vec::new();
+    let end = runner.in_order(
+        tasks,
+        |&(seed, cell), limits| {
+            let spec = cells[cell].scenario.spec(seed, args.changes.bug);
+            spec.map(|spec| run_cell(&spec, curves.get(cell), limits))
+        },
+        Option::is_none,
+        |run| runs.extend(run),
+    )?;
+    drop(runner);
+    // The variants are compared seed by seed. So drop a seed that did not run in every variant.
+    runs.truncate(runs.len() - runs.len() % cells.len());
     let (mut measured, mut whole_runs) = (vec![Vec::new(); cells.len()], vec![Vec::new(); cells.len()]);
-    for (index, outcomes) in results {
-        let (warm, whole) = outcomes?;
-        // The variants are compared seed by seed. So drop a seed that did not run in every variant.
-        if index / cells.len() < complete_seeds {
-            measured[index % cells.len()].push(warm);
-            whole_runs[index % cells.len()].push(whole);
+    let mut bad_input = None;
+    for (cell, run) in (0..cells.len()).cycle().zip(runs) {
+        if bad_input.is_none() {
+            let name = format!("seed {} of {}", run.whole.seed, cells[cell].name());
+            bad_input = Problem::check_input(name, &run.ending).err();
         }
+        measured[cell].push(run.measured);
+        whole_runs[cell].push(run.whole);
     }
     let curves = curves.into_iter().map(|curves| curves.into_inner().expect(POISONED)).collect();
     let mut variants = Variants::new(cells.iter().map(Cell::name).collect(), measured);
     variants.needs_answers = cells.iter().any(|cell| cell.scenario.has_clients());
-    Ok(Comparison { args, experiment, variants, whole_runs, curves, interrupted, took: watch.elapsed() })
+    Ok(Comparison {
+        args,
+        experiment,
+        variants,
+        whole_runs,
+        curves,
+        bad_input,
+        interrupted: end.is_interrupted,
+        took: watch.elapsed(),
+    })
 }
 
-/// Returns the outcome after the warm-up, and that of the whole run. If `curves` is given, adds the run to them.
-/// Returns `None` after a signal.
-fn run_cell(spec: &RunSpec, curves: Option<&Mutex<Curves>>) -> Option<(Outcome, Outcome)> {
+/// The facts that a comparison reads of one run.
+struct CellRun {
+    ending: Ending,
+    /// The outcome after the warm-up.
+    measured: Outcome,
+    whole: Outcome,
+}
+
+/// If `curves` is given, adds the run to them. Returns `None` if the run is cancelled.
+fn run_cell(spec: &RunSpec, curves: Option<&Mutex<Curves>>, limits: &RunLimits<'_>) -> Option<CellRun> {
     let context = RunContext::default();
-    let cancelled = &mut interrupt::cancellation;
     let run = match curves {
-        None => testbed::run_spec_within(spec, context, cancelled).ok()?,
+        None => limits.run(spec, context).ok()?,
         Some(curves) => {
             let (run, timeline) =
-                show::record_within(spec, context, Keep::OPERATIONS, None, cancelled).ok()?;
+                show::record_within(spec, context, Keep::OPERATIONS, None, &mut limits.watch()).ok()?;
             curves.lock().expect(POISONED).add(&timeline);
             run
         }
     };
-    (!interrupt::is_requested()).then(|| (Outcome::measured(&run), Outcome::of(&run.report)))
+    Some(CellRun { measured: Outcome::measured(&run), whole: Outcome::of(&run.report), ending: run.ending })
 }

@@ -54,7 +54,9 @@ pub(crate) fn run(args: &ExplainArgs, term: &Terminal) -> Result<Exit, Problem> 
     let replay = args.commands.load_run(&args.replay)?;
     let (scenario, out) = (replay.scenario.parse()?, Terminal::people(args.json));
     args.page.prepare()?;
-    if !replay.fails_alike(&testbed::run_spec(&replay.spec, RunContext::default()).report) {
+    let now = testbed::run_spec(&replay.spec, RunContext::default());
+    Problem::check_input(args.replay.display(), &now.ending)?;
+    if !replay.fails_alike(&now.report) {
         term.write(
             out,
             &format!(
@@ -64,6 +66,7 @@ pub(crate) fn run(args: &ExplainArgs, term: &Terminal) -> Result<Exit, Problem> 
         );
         return Ok(Exit::Diverged);
     }
+    drop(now);
     let mut line = ProgressLine::new(term);
     line.begin("trying other futures");
     let mut measured = 0;

@@ -3,17 +3,16 @@
 mod share;
 mod summary;
 
-use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Mutex, OnceLock};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
+use testbed::batch::Runner;
 use testbed::hunt::{Hunt, Trial};
 use testbed::replay::SavedRun;
-use testbed::report::Finding;
+use testbed::report::{Ending, Violation};
 use testbed::scenario::Source;
-use testbed::shrink::Workers;
 use testbed::sweep::saved::ReplayFolder;
 use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
@@ -25,7 +24,7 @@ use super::sweep::progress::{ProgressReporter, RunCounts};
 use crate::args::{JOBS_MAX, LimitArgs};
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
-use crate::interrupt::{self, stop_on_interrupt};
+use crate::interrupt;
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
@@ -70,8 +69,7 @@ pub(crate) struct HuntArgs {
     json: bool,
 }
 
-/// Runs the trial with a number. Returns `None` if a signal cancels it.
-type RunTrial<'a> = dyn Fn(u64) -> Result<Option<Trial>, Problem> + Sync + 'a;
+type NumberedTrial = (u64, Trial);
 
 /// The results of a hunt so far.
 #[derive(Default)]
@@ -80,16 +78,26 @@ struct HuntResults {
     found: Vec<HuntFinding>,
     /// How many runs had no verdict, and why the first had none.
     inconclusive: Option<(u64, String)>,
+    /// The first of those with bad input.
+    bad_input: Option<BadTrial>,
     met_bug: bool,
     /// The usual claims that have become rare, each with its scenario.
     shifts: Vec<(String, Shift)>,
     difference: Option<Difference>,
 }
 
+#[derive(serde::Serialize)]
+struct BadTrial {
+    scenario: String,
+    /// The number of its run, from 1.
+    run: u64,
+    why: String,
+}
+
 /// The first failure with a given signature in one scenario.
 struct HuntFinding {
     scenario: String,
-    finding: Finding,
+    violation: Violation,
     /// The number of its run, from 1.
     run: u64,
     seed: Seed,
@@ -98,15 +106,21 @@ struct HuntFinding {
     kept: SavedReplays,
 }
 
-/// Runs the rounds of a hunt on a thread pool, within the time and run limits.
+/// Runs the rounds of a hunt within the time and run limits.
 struct HuntDriver<'a> {
     args: &'a HuntArgs,
-    pool: ThreadPool,
-    limits: Limits,
+    runner: Runner<'a>,
     share: Option<SharedFolder>,
     time: Option<Duration>,
     watch: Stopwatch,
-    progress: Mutex<(ProgressReporter, RunCounts)>,
+    counts: &'a ProgressCounts,
+}
+
+/// The numbers of the progress line. The runner counts runs as they end, and each round corrects both numbers.
+#[derive(Default)]
+struct ProgressCounts {
+    runs: AtomicU64,
+    findings: AtomicU64,
 }
 
 pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -114,19 +128,22 @@ pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
     let work = RunSelectionArgs { scenarios, changes, ..RunSelectionArgs::default() }.load()?;
     let folder = ReplayFolder::open(&args.out, VERSION)?;
     let time = args.time.or(args.runs.is_none().then_some(Duration::from_secs(60)));
-    stop_on_interrupt();
-    let driver = HuntDriver {
-        args,
-        pool: ThreadPool::of(args.jobs),
-        limits: Limits::new(args.limits, threads(args.jobs))?,
-        share: args.share.then(|| SharedFolder::open(args)).transpose()?,
-        time,
-        watch: Stopwatch::start(),
-        progress: Mutex::new((
-            ProgressReporter::start(args.runs, time, None, term),
-            RunCounts { runs: 0, violations: 0 },
-        )),
-    };
+    let pool = ThreadPool::of(args.jobs);
+    let limits = Limits::new(args.limits, threads(args.jobs))?;
+    let runner = interrupt::runner(&pool).with_limits(move || limits.watch());
+    let share = args.share.then(|| SharedFolder::open(args)).transpose()?;
+    let watch = Stopwatch::start();
+    let counts = &ProgressCounts::default();
+    let mut progress = ProgressReporter::start(args.runs, time, None, term);
+    let runner = runner.with_progress(move || {
+        // A shared hunt runs whole parts, which may go beyond `--runs`.
+        let runs = (counts.runs.fetch_add(1, Ordering::Relaxed) + 1).min(args.runs.unwrap_or(u64::MAX));
+        progress.tick(watch.elapsed(), || RunCounts {
+            runs,
+            violations: counts.findings.load(Ordering::Relaxed),
+        });
+    });
+    let driver = HuntDriver { args, runner, share, time, watch, counts };
     let mut hunts: Vec<_> =
         work.scenarios.iter().map(|it| Hunt::new(it, args.changes.bug, Seed(args.seed))).collect();
     let mut results = HuntResults::default();
@@ -148,7 +165,8 @@ impl HuntDriver<'_> {
             if interrupt::is_requested() {
                 return Ok(End::Interrupted);
             }
-            if let Some(end) = results.end(self.args).or(self.is_late().then_some(End::Time)) {
+            if let Some(end) = results.end(self.args).or(is_over(self.time, self.watch).then_some(End::Time))
+            {
                 return Ok(end);
             }
             // Pick the scenario with the fewest simulated events, so that all scenarios get equal work.
@@ -165,66 +183,54 @@ impl HuntDriver<'_> {
             let shifts =
                 hunts.iter().flat_map(|hunt| hunt.shifts().map(|shift| (hunt.scenario().name(), shift)));
             results.shifts = shifts.collect();
-            self.progress.lock().expect("a worker panicked while holding the progress lock").1 =
-                RunCounts { runs: results.runs, violations: results.found.len() as u64 };
+            self.counts.runs.store(results.runs, Ordering::Relaxed);
+            self.counts.findings.store(results.found.len() as u64, Ordering::Relaxed);
         }
-    }
-
-    fn is_late(&self) -> bool {
-        self.time.is_some_and(|time| self.watch.elapsed() >= time)
     }
 
     /// The trials of a round, by number. The last ones are missing if the search ends.
-    fn round(&self, hunt: &Hunt<'_>, results: &HuntResults) -> Result<BTreeMap<u64, Trial>, Problem> {
-        let failures = Mutex::new(Vec::new());
-        let run = |number| {
-            let mut exceeded = self.limits.watch();
-            let trial = hunt.run(number, &mut || interrupt::cancellation().or_else(&mut exceeded))?;
-            if interrupt::is_requested() {
-                return Ok(None);
-            }
-            if results.new_finding(hunt, &trial).is_some() {
-                failures.lock().expect("no run panics with the lock").push((number, trial.clone()));
-            }
-            let (progress, counts) =
-                &mut *self.progress.lock().expect("a worker panicked while holding the progress lock");
-            counts.runs = (counts.runs + 1).min(self.args.runs.unwrap_or(u64::MAX));
-            progress.tick(self.watch.elapsed(), || *counts);
-            Ok(Some(trial))
-        };
-        let mut trials = BTreeMap::from_iter(hunt.round().zip(self.first_trials(hunt, results, &run)?));
-        // A cancelled trial must not hide the findings of later ones.
-        if interrupt::is_requested() {
-            trials.extend(failures.into_inner().expect("no run panics with the lock"));
-        }
-        Ok(trials)
-    }
-
-    /// The trials of a round, up to the first one that is missing.
-    fn first_trials(
-        &self,
-        hunt: &Hunt<'_>,
-        results: &HuntResults,
-        run: &RunTrial<'_>,
-    ) -> Result<Vec<Trial>, Problem> {
+    fn round(&self, hunt: &Hunt<'_>, results: &HuntResults) -> Result<Vec<NumberedTrial>, Problem> {
         let round = hunt.round();
-        let should_stop = || interrupt::is_requested() || self.is_late();
         let wanted =
             (round.end - round.start).min(self.args.runs.map_or(u64::MAX, |runs| runs - results.runs));
-        if let Some(share) = &self.share {
-            return share.round(hunt, wanted, &self.pool, run, &should_stop);
-        }
-        let trials: Vec<OnceLock<Result<Trial, Problem>>> = (0..wanted).map(|_| OnceLock::new()).collect();
-        let is_last = |trial: &Trial| {
-            results.found.len() + 1 == self.args.max_failures as usize
-                && results.new_finding(hunt, trial).is_some()
+        let (time, watch) = (self.time, self.watch);
+        let is_late = || is_over(time, watch);
+        let (mut trials, later) = match &self.share {
+            Some(share) => share.round(hunt, wanted, &self.runner, &is_late)?,
+            None => {
+                let needs_one_more = results.found.len() + 1 == self.args.max_failures as usize;
+                let is_last = |trial: &Trial| needs_one_more && results.new_violation(hunt, trial).is_some();
+                let numbers = (round.start..round.start + wanted).take_while(|_| !is_late());
+                let mut trials = Vec::new();
+                let later = run_trials(&self.runner, hunt, numbers, is_last, |trial| trials.push(trial))?;
+                (trials, later)
+            }
         };
-        self.pool.until(trials.len(), &|index| {
-            let Some(trial) = run(round.start + index as u64).transpose() else { return true };
-            trials[index].get_or_init(|| trial).as_ref().map_or(true, is_last) || should_stop()
-        });
-        trials.into_iter().map_while(OnceLock::into_inner).collect()
+        // A cancelled trial must not hide the findings of later ones.
+        trials.extend(later.into_iter().filter(|(_, trial)| results.new_violation(hunt, trial).is_some()));
+        Ok(trials)
     }
+}
+
+fn is_over(time: Option<Duration>, watch: Stopwatch) -> bool {
+    time.is_some_and(|time| watch.elapsed() >= time)
+}
+
+/// Runs the trials with these numbers, and passes them to `read` in order. Returns those that follow a cancelled one.
+fn run_trials(
+    runner: &Runner<'_>,
+    hunt: &Hunt<'_>,
+    numbers: impl Iterator<Item = u64> + Send,
+    is_last: impl Fn(&Trial) -> bool + Sync,
+    read: impl FnMut(NumberedTrial) + Send,
+) -> Result<Vec<NumberedTrial>, Problem> {
+    let end = runner.in_order(
+        numbers,
+        |number, limits| hunt.run(*number, &mut limits.watch()).map(|trial| (*number, trial)),
+        |(_, trial)| is_last(trial),
+        read,
+    )?;
+    Ok(end.unread.into_values().collect())
 }
 
 impl HuntResults {
@@ -234,13 +240,13 @@ impl HuntResults {
         is_full.then_some(End::Failures).or((args.runs == Some(self.runs)).then_some(End::Done))
     }
 
-    /// A trial's finding, unless it is known, or the scenario already has one with the same signature.
-    fn new_finding<'a>(&self, hunt: &Hunt<'_>, trial: &'a Trial) -> Option<&'a Finding> {
-        let Verdict::Violation(finding) = &trial.verdict else { return None };
+    /// A trial's violation, unless it is known, or the scenario already has one with the same signature.
+    fn new_violation(&self, hunt: &Hunt<'_>, trial: &Trial) -> Option<Violation> {
+        let Ending::Violation(violation) = trial.ending() else { return None };
         let is_same = |it: &HuntFinding| {
-            it.finding.signature == finding.signature && it.scenario == hunt.scenario().name()
+            it.violation.signature == violation.signature && it.scenario == hunt.scenario().name()
         };
-        (trial.known_finding.is_none() && !self.found.iter().any(is_same)).then_some(finding)
+        (trial.known_finding.is_none() && !self.found.iter().any(is_same)).then_some(violation)
     }
 
     fn add(
@@ -255,15 +261,22 @@ impl HuntResults {
         if let Verdict::Inconclusive { what } = &trial.verdict {
             self.inconclusive.get_or_insert_with(|| (0, what.clone())).0 += 1;
         }
-        let finding = self.new_finding(hunt, trial).cloned();
+        let ending = trial.ending();
+        if let Ending::BadInput(why) = &ending
+            && self.bad_input.is_none()
+        {
+            self.bad_input =
+                Some(BadTrial { scenario: hunt.scenario().name(), run: self.runs, why: why.clone() });
+        }
+        let violation = self.new_violation(hunt, trial);
         // A trial is one run of the hunt. Check determinism by repeating it and comparing digests. Repeat only trials
         // that found a new failure, and the first trial if it passed.
-        if finding.is_none() && (number > 0 || trial.verdict != Verdict::Ok) {
+        if violation.is_none() && (number > 0 || ending != Ending::Passed) {
             return Ok(());
         }
         let (spec, mut kept) = (hunt.spec(number)?, SavedReplays::default());
         self.difference = difference(spec.clone(), trial);
-        if let Some(finding) = finding {
+        if let Some(violation) = violation {
             let (scenario, seed, branches) = (spec.scenario.clone(), spec.seed, spec.branches().count());
             let has_commands = spec.system.commands.is_some();
             let record = |spec| Some(replay(hunt.scenario().source().clone(), spec, trial));
@@ -271,7 +284,7 @@ impl HuntResults {
             let _ = folder.keep_recorded(&mut kept, trial.digest, || spec, record);
             self.found.push(HuntFinding {
                 scenario,
-                finding,
+                violation,
                 run: self.runs,
                 seed,
                 branches,

@@ -9,6 +9,7 @@ use clap::Args;
 use serde_json::{Value, json};
 use testbed::refresh::{Misses, NearbyRuns, search_nearby};
 use testbed::replay::SavedRun;
+use testbed::report::Ending;
 use testbed::shrink::Effort;
 use testbed::{RunResult, Verdict};
 
@@ -49,10 +50,10 @@ pub(super) fn effort_of(runs: u64) -> Effort {
     Effort { runs, events: u64::MAX }
 }
 
-/// The nearby runs of one replay, and their verdict.
+/// The nearby runs of one replay, and their conclusion.
 pub(super) struct NearbyCheck {
     result: NearbyRuns,
-    verdict: Verdict,
+    ending: Ending,
 }
 
 impl NearbyCheck {
@@ -64,7 +65,7 @@ impl NearbyCheck {
         term: &Terminal,
     ) -> Option<Self> {
         let runs = args.nearby.unwrap_or(if now.guests.is_some() { RUNS } else { 0 });
-        let seems_fixed = matches!(saved.verdict, Verdict::Violation(_)) && now.report.verdict == Verdict::Ok;
+        let seems_fixed = matches!(saved.verdict, Verdict::Violation(_)) && now.ending == Ending::Passed;
         if runs == 0 || !seems_fixed {
             return None;
         }
@@ -73,11 +74,19 @@ impl NearbyCheck {
             progress.show(format!("{}: {done} of {}", file.display(), counted(runs, "nearby run")));
             true
         });
-        Some(Self { verdict: verdict_of(&result), result })
+        Some(Self { ending: ending_of(&result), result })
     }
 
     pub(super) fn exit(&self) -> Exit {
-        Exit::of(&self.verdict)
+        Exit::of(&self.ending)
+    }
+
+    pub(super) fn bad_input(&self) -> Option<&str> {
+        self.result.misses.bad_input.as_deref()
+    }
+
+    fn verdict(&self) -> Verdict {
+        self.ending.clone().into()
     }
 
     pub(super) fn text(&self, out: OutputStream, term: &Terminal) -> String {
@@ -90,8 +99,8 @@ impl NearbyCheck {
                 describe(misses)
             ),
         };
-        text += &format!("verdict     {}\n", show::verdict(&self.verdict, out, term));
-        text += &show::evidence(&self.verdict);
+        text += &format!("verdict     {}\n", show::verdict(&self.verdict(), out, term));
+        text += &show::evidence(&self.verdict());
         if found.is_some() {
             text += "note        to save that run, use --refresh instead of --expect pass\n";
         }
@@ -101,19 +110,19 @@ impl NearbyCheck {
     pub(super) fn json(&self) -> Value {
         let NearbyRuns { found, runs, misses, .. } = &self.result;
         let found = found.as_ref().map(|found| json!({ "distance": found.distance, "report": found.report }));
-        json!({ "verdict": self.verdict, "runs": runs, "misses": misses, "found": found })
+        json!({ "verdict": self.verdict(), "runs": runs, "misses": misses, "found": found })
     }
 }
 
-fn verdict_of(result: &NearbyRuns) -> Verdict {
+fn ending_of(result: &NearbyRuns) -> Ending {
     let what = match &result.found {
-        Some(found) => return found.report.verdict.clone(),
+        Some(found) => return found.ending.clone(),
         None if !result.has_scenario => "the saved scenario is no longer valid, so no other seed was tried",
         // The other runs may have ended before the bug could show.
         None if result.misses.passed < result.runs.div_ceil(2) => "fewer than half of the nearby runs passed",
-        None => return Verdict::Ok,
+        None => return Ending::Passed,
     };
-    Verdict::Inconclusive { what: what.to_owned() }
+    Ending::Undecided(what.to_owned())
 }
 
 /// A line for each way in which runs have ended.

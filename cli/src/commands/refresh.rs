@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use testbed::RunContext;
 use testbed::refresh::refresh;
 use testbed::replay::SavedRun;
+use testbed::report::Ending;
 use testbed::shrink::Effort;
 
 use super::nearby::{NearbyArgs, describe, effort_of};
@@ -24,18 +25,21 @@ const COMMAND_RUNS: u64 = 1_000;
 pub(super) struct RefreshOutcome {
     /// The new content of the file, if a run was found.
     pub(super) replay: Option<SavedRun>,
+    /// The first bad input of a nearby run.
+    pub(super) bad_input: Option<String>,
     pub(super) text: String,
     pub(super) json: Value,
 }
 
-/// Refreshes a file. Returns `None` if it still reproduces. The file changes only if a run is found.
+/// Refreshes a file. Returns `None` if it still reproduces, or has bad input. The file changes only if a run is found.
 pub(super) fn run(
     args: &NearbyArgs,
     file: &Path,
     saved: &SavedRun,
     term: &Terminal,
 ) -> Result<Option<RefreshOutcome>, Problem> {
-    if saved.is_reproduced_by(&testbed::run_spec(&saved.spec, RunContext::default()).report) {
+    let now = testbed::run_spec(&saved.spec, RunContext::default());
+    if saved.is_reproduced_by(&now.report) || matches!(now.ending, Ending::BadInput(_)) {
         return Ok(None);
     }
     let usual =
@@ -47,6 +51,7 @@ pub(super) fn run(
     });
     drop(progress);
     let runs = counted(result.runs, "run");
+    let bad_input = result.misses.bad_input.clone();
     let Some((spec, distance)) = result.found else {
         let text = format!(
             "refresh     no run had this verdict in {runs}, so the file is unchanged\n{}{:12}\
@@ -55,14 +60,14 @@ pub(super) fn run(
             ""
         );
         let json = json!({ "replaced": false, "runs": result.runs, "misses": result.misses });
-        return Ok(Some(RefreshOutcome { replay: None, text, json }));
+        return Ok(Some(RefreshOutcome { replay: None, bad_input, text, json }));
     };
     let replay = record(saved.scenario.clone(), spec);
     let old = keep_copy(file)?;
     replay.save(file)?;
     let text = format!("refreshed   {distance}; {runs}\nold file    {}\n", old.display());
     let json = json!({ "replaced": true, "runs": result.runs, "distance": distance, "old": old });
-    Ok(Some(RefreshOutcome { replay: Some(replay), text, json }))
+    Ok(Some(RefreshOutcome { replay: Some(replay), bad_input, text, json }))
 }
 
 /// Copies a file to the first free name of `FILE.old`, `FILE.old2` and so on. No `*.json` matches those.

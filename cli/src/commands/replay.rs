@@ -64,19 +64,25 @@ pub(crate) fn run(args: &ReplayArgs, term: &Terminal) -> Result<Exit, Problem> {
             _ => unreachable!("`ReplayFile::load` returned an unsupported kind of replay"),
         };
         documents.push(document);
-        // Exit with the worst result of all files. The list goes from best to worst. An unlisted result, such as a
-        // replay that differs from its recording, counts as the worst of all.
-        let rank =
-            |exit: Exit| [Exit::Holds, Exit::Inconclusive, Exit::Violation].iter().position(|e| *e == exit);
-        if rank(exit).unwrap_or(usize::MAX) > rank(worst).unwrap_or(usize::MAX) {
-            worst = exit;
-        }
+        worst = std::cmp::max_by_key(worst, exit, gravity);
     }
     if args.json {
         term.json(&json!({ "replays": documents }));
     }
     views.finish()?;
     Ok(worst)
+}
+
+/// The gravest result of all files gives the exit code.
+fn gravity(exit: &Exit) -> u8 {
+    match exit {
+        Exit::Holds => 0,
+        Exit::Inconclusive => 1,
+        Exit::Violation => 2,
+        Exit::BadInput => 4,
+        // Such as a replay that differs from its recording.
+        _ => 3,
+    }
 }
 
 fn replay_run(
@@ -100,13 +106,13 @@ fn replay_run(
     let differences = guests::fingerprint_notes(replay, run.guests.as_ref(), !same);
     text.extend(differences.iter().map(|difference| format!("differs     {difference}\n")));
     let mut nearby = None;
-    let exit = if args.expect == ExpectedResult::Pass {
+    let mut exit = if args.expect == ExpectedResult::Pass {
         text += &format!("now         {}\n", show::verdict(&report.verdict, out, term));
         text += &show::evidence(&report.verdict);
         text += &format!("when saved  {}\n", show::verdict(&replay.verdict, out, term));
         nearby = NearbyCheck::run(&args.nearby, (file, replay), &run, term);
         text.extend(nearby.as_ref().map(|nearby| nearby.text(out, term)));
-        nearby.as_ref().map_or(Exit::of(&report.verdict), NearbyCheck::exit)
+        nearby.as_ref().map_or(Exit::of(&run.ending), NearbyCheck::exit)
     } else if same {
         text += &format!("reproduced  {}\n", show::verdict(&report.verdict, out, term));
         text += &show::evidence(&report.verdict);
@@ -115,7 +121,7 @@ fn replay_run(
             text += &show::faults(&replay.spec, report, true);
         }
         text += &format!("digest      {}\n", report.digest);
-        Exit::of(&report.verdict)
+        Exit::of(&run.ending)
     } else {
         text += &format!("{}\n", term.paint(out, Style::Red, "diverged"));
         text += &divergence(replay, report, out, term);
@@ -128,6 +134,16 @@ fn replay_run(
     text.extend(refreshed.as_ref().map(|outcome| outcome.text.as_str()));
     term.write_summary(out, &(text + "\n"));
     guests::warn_of_misses(&replay.spec);
+    let of_nearby = nearby.as_ref().and_then(NearbyCheck::bad_input);
+    let of_nearby = of_nearby.or(refreshed.as_ref().and_then(|outcome| outcome.bad_input.as_deref()));
+    let problem = Problem::check_input(file.display(), &run.ending).err().or_else(|| {
+        of_nearby.map(|why| Problem::bad_input(format_args!("a nearby run of {}", file.display()), why))
+    });
+    // The other files still run.
+    if let Some(problem) = problem {
+        problem.show(term);
+        exit = Exit::BadInput;
+    }
     if let Some(timeline) = timeline {
         views.add(&chapter(file, replay, &run), timeline)?;
     }

@@ -5,10 +5,11 @@ use std::iter;
 use serde_json::json;
 use testbed::checker::formats::{edn, jsonl};
 use testbed::plan::Plan;
+use testbed::report::Ending;
 use testbed::scenario::KnownFinding;
 use testbed::show::result_chapter;
 use testbed::view::page::{Chapter, Tone};
-use testbed::{RunContext, RunSpec, Seed, Verdict};
+use testbed::{RunContext, RunSpec, Seed};
 
 use super::{reject_unreachable_bug, reproduce};
 use crate::args::RunArgs;
@@ -77,6 +78,9 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     if args.json {
         let mut document = json!({ "report": &report, "plan": released_plan(&spec), "reproduce": &again });
         document["known_finding"] = json!(known.map(|finding| &finding.name));
+        if let Ending::BadInput(why) = &run.ending {
+            document["bad_input"] = json!(why);
+        }
         document["measures"] = json!(run.measurements.all());
         document["answers"] = json!(run.answers);
         document["warnings"] = json!(run.warnings);
@@ -94,7 +98,7 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     if let Some(KnownFinding { name, reason, .. }) = known {
         text += &(wrapped("known       ", &one_line(&format!("{name}: {reason}"))) + "\n");
     }
-    if report.verdict != Verdict::Ok {
+    if run.ending != Ending::Passed {
         text += &show::reproduce_line(&again, out, term);
     }
     term.write_summary(out, &text);
@@ -102,7 +106,8 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
         views.add(&result_chapter(&spec, &run, again), timeline)?;
     }
     views.finish()?;
-    Ok(Exit::of(&report.verdict))
+    Problem::check_input(format_args!("seed {}", spec.seed), &run.ending)?;
+    Ok(Exit::of(&run.ending))
 }
 
 /// The JSON field `plan` keeps the layout of version 0.2.0.

@@ -12,7 +12,7 @@ use testbed::Seed;
 use testbed::bundle::Bundle;
 use testbed::scenario::Source;
 use testbed::show::result_chapter;
-use testbed::shrink::{ShrunkRun, Size};
+use testbed::shrink::{DoesNotFail, ShrunkRun, Size};
 
 use super::{pack, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
@@ -48,10 +48,12 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
             return Ok(Exit::Interrupted);
         }
         Some(Ok(result)) => result,
-        Some(Err(passes)) => {
+        Some(Err(ending)) => {
+            let passes = DoesNotFail { verdict: ending.clone().into() };
             term.write(out, &format!("nothing to shrink: {passes}\n"));
             show_run(&spec, as_called())?;
-            return Ok(Exit::of(&passes.verdict));
+            Problem::check_input(format_args!("seed {}", spec.seed), &ending)?;
+            return Ok(Exit::of(&ending));
         }
     };
     let path = args.out.clone().unwrap_or_else(|| default_output_path(&args.target, &shrunk.spec));
@@ -69,7 +71,7 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
         return Ok(Exit::Interrupted);
     }
     show_run(&shrunk.spec, replay_line(&path, shrunk.spec.system.commands.is_some()))?;
-    Ok(Exit::of(&shrunk.report.verdict))
+    Ok(Exit::Violation)
 }
 
 fn load(args: &ShrinkArgs) -> Result<(Source, RunSpec), Problem> {

@@ -69,7 +69,9 @@ pub(super) fn run(
     if let Some(timeline) = timeline {
         views.add(&chapter(file, replay, &run), timeline)?;
     }
-    views.finish().map(|()| Exit::Holds)
+    views.finish()?;
+    Problem::check_input(file.display(), &run.ending)?;
+    Ok(Exit::Holds)
 }
 
 fn shorten(spec: &mut RunSpec, until: Time) {

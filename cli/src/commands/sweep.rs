@@ -111,7 +111,7 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
     if args.pack {
         bundles::write(&report.sweep, Terminal::people(args.output.json.is_some()), term);
     }
-    ended.map(|_| if interrupt::is_requested() { Exit::Interrupted } else { exit })
+    ended.map(|_| if interrupt::is_requested() && exit != Exit::BadInput { Exit::Interrupted } else { exit })
 }
 
 /// Checks the output files before the work starts.
@@ -129,6 +129,11 @@ pub(super) fn show(report: &SweepReport<'_>, output: &OutputArgs, term: &Termina
     term.write(out, &summary::text(report, output.verbose, out, term));
     output.junit.as_deref().map_or(Ok(()), |path| junit::write(report, path))?;
     output.page.write(term, || page::chapters(report))?;
+    // The summary has a note for each scenario. A script that sees the exit code 2 looks for an error on stderr.
+    let mut scenarios = report.sweep.scenarios.iter();
+    if let Some((scenario, bad)) = scenarios.find_map(|it| Some((it.scenario, it.bad_input.as_ref()?))) {
+        Problem::bad_input(format_args!("seed {} of {}", bad.first, scenario.name()), &bad.why).show(term);
+    }
     Ok(report.sweep.conclusion().into())
 }
 

@@ -52,7 +52,7 @@ fn failed_assertion_of_a_node_shows_its_place_and_details() {
 fn invalid_record_is_no_pass() {
     let Some(dir) = asserting("invalid") else { return };
     has(
-        &run(&dir, "test.first = 'sh assert.sh p never true true true'").exits(3).out,
+        &run(&dir, "test.first = 'sh assert.sh p never true true true'").exits(2).out,
         &["invalid record", "never"],
     );
 }

@@ -1,6 +1,7 @@
 //! Services, and the user's own test of them.
 
 mod assertions;
+mod bad_input;
 mod commands;
 mod examples;
 mod faults;

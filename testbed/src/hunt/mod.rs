@@ -44,7 +44,7 @@ use self::places::LivePlaces;
 use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_spec_within;
-use crate::report::{Properties, Verdict};
+use crate::report::{Ending, Properties, Verdict};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::usual::{self, Shift, UsualTally};
 
@@ -98,6 +98,9 @@ pub struct Trial {
     pub digest: Digest,
     /// Whether this run, or an earlier one of its process, reached the planted bug.
     pub met_bug: bool,
+    /// `None` if the trial was read from JSON.
+    #[serde(skip)]
+    ending: Option<Ending>,
     events: u64,
     length: TrialLength,
     /// The known state at which it branched.
@@ -112,6 +115,13 @@ pub struct Trial {
     live_locks: BTreeSet<CodePlace>,
     /// The states that it reached first or more cheaply, and how.
     gains: Option<(ParentRun, Vec<Visit>)>,
+}
+
+impl Trial {
+    /// How the run ended. Its [`verdict`](Self::verdict) derives from this.
+    pub fn ending(&self) -> Ending {
+        self.ending.clone().unwrap_or_else(|| self.verdict.clone().into())
+    }
 }
 
 impl<'a> Hunt<'a> {
@@ -157,24 +167,25 @@ impl<'a> Hunt<'a> {
     /// As [`Hunt::spec`].
     pub fn run(&self, number: u64, exceeded: &mut Ask<'_>) -> Result<Trial, ScenarioError> {
         let (spec, origin, tactics) = self.draw(number)?;
-        let (verdict, length, (rare, usual)) = (Verdict::Ok, self.length_of(number), Default::default());
         let mut trial = Trial {
-            verdict,
+            verdict: Verdict::Ok,
             known_finding: None,
             digest: Digest(0),
             met_bug: false,
+            ending: None,
             events: 0,
-            length,
+            length: self.length_of(number),
             origin,
-            usual,
+            usual: Vec::new(),
             properties: Properties::default(),
-            rare,
+            rare: Vec::new(),
             live_locks: BTreeSet::new(),
             gains: None,
         };
         if let Err(unfinished) = self.fill(&mut trial, number, &spec, tactics, exceeded) {
-            (trial.verdict, trial.events) =
-                (Verdict::Inconclusive { what: unfinished.to_string() }, spec.events);
+            trial.verdict = Verdict::Inconclusive { what: unfinished.to_string() };
+            trial.ending = Some(Ending::Limit(unfinished));
+            trial.events = spec.events;
         }
         Ok(Trial { met_bug: self.bug.is_some_and(Bug::was_consulted), ..trial })
     }
@@ -198,13 +209,13 @@ impl<'a> Hunt<'a> {
         context.coverage = coverage.clone();
         let run = run_spec_within(spec, context, exceeded)?;
         let fired = run.fired_in_spec_time();
-        let RunResult { mut report, measurements, guests, .. } = run;
+        let RunResult { mut ending, mut report, measurements, guests, .. } = run;
         let guests = guests.unwrap_or_default();
         trial.properties = guests.properties;
         trial.live_locks = guests.live_locks;
         let mut visits = coverage.take();
         // A branch could not repeat a trial of places, because its scenario lacks those. Nor is that a usual run.
-        if report.verdict == Verdict::Ok && !self.tries_places(number) {
+        if ending == Ending::Passed && !self.tries_places(number) {
             if trial.length == TrialLength::Whole {
                 trial.usual = usual::judge(self.scenario.usual(), &measurements);
             }
@@ -214,15 +225,19 @@ impl<'a> Hunt<'a> {
             trial.gains = (!visits.is_empty()).then(|| {
                 (ParentRun { seed: spec.seed, strikes: strikes(&fired, spec.branches()), tactics }, visits)
             });
-        } else if matches!(report.verdict, Verdict::Violation(_)) {
+        } else if ending.violation().is_some() {
             // This run collected coverage, so it may have stopped early. A replay never collects coverage. Run again
             // without coverage to get the verdict that a replay will give.
             let run = run_spec_within(spec, RunContext::default(), exceeded)?;
             let known = KnownFinding::of_run(self.scenario.known_findings(), &run);
             trial.known_finding = known.map(|finding| finding.name.clone());
+            ending = run.ending;
             report = run.report;
         }
-        (trial.verdict, trial.digest, trial.events) = (report.verdict, report.digest, report.world.events);
+        trial.ending = Some(ending);
+        trial.verdict = report.verdict;
+        trial.digest = report.digest;
+        trial.events = report.world.events;
         Ok(())
     }
 
@@ -236,7 +251,7 @@ impl<'a> Hunt<'a> {
             self.digest.0 = self.digest.0.wrapping_add(trial.digest.0);
             self.usual.add(&trial.usual);
             self.properties.add(&trial.properties);
-            self.passed += u64::from(trial.verdict == Verdict::Ok);
+            self.passed += u64::from(trial.ending() == Ending::Passed);
             if let Some(name) = trial.known_finding {
                 *self.known_findings.entry(name).or_default() += 1;
             }

@@ -10,13 +10,14 @@ mod nearby;
 mod outcome;
 mod search;
 
-use run::{RunContext, RunResult, RunSpec};
+use run::{RunContext, RunSpec};
 
+use crate::batch::{Runner, Workers};
 use crate::registry::run_spec;
 use crate::replay::SavedRun;
 use crate::report::Verdict;
 use crate::scenario::Scenario;
-use crate::shrink::{Effort, Workers, shrink_spec_apart};
+use crate::shrink::{Effort, shrink_on};
 
 pub use nearby::Distance;
 pub use outcome::Misses;
@@ -51,8 +52,9 @@ pub fn refresh(
 ) -> Refresh {
     let scenario = saved.scenario.parse().ok();
     let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
-    let now = run(&saved.spec);
-    let is_same = outcome::has_saved_verdict(saved, known, &saved.spec, &now);
+    let runner = Runner::new(workers);
+    let now = run_spec(&saved.spec, RunContext::default());
+    let is_same = outcome::has_saved_verdict(saved, known, &saved.spec, &now, runner.limits());
     // Almost any run would match a verdict that is no violation.
     if is_same || !matches!(saved.verdict, Verdict::Violation(_)) {
         let found = is_same.then(|| (saved.spec.clone(), Distance::Same));
@@ -60,7 +62,7 @@ pub fn refresh(
     }
     let nearby = search_nearby(saved, &now, effort, workers, proceed);
     let mut runs = 1 + nearby.runs;
-    let found = nearby.found.map(|NearbyFailure { spec, distance, report }| {
+    let found = nearby.found.map(|NearbyFailure { spec, distance, report, .. }| {
         let is_short = report.world.events <= GROWTH_MAX * now.report.world.events;
         // The start of services takes most events of a run, however many faults follow.
         if is_short && spec.schedule.len() <= saved.spec.schedule.len() {
@@ -70,15 +72,10 @@ pub fn refresh(
             runs: (effort.runs / SHRINK_DIVISOR).max(SHRINK_RUNS_MIN),
             events: effort.events / SHRINK_DIVISOR,
         };
-        let shrunk =
-            shrink_spec_apart(&spec, known, effort, workers, |progress| proceed(runs + progress.runs));
+        let shrunk = shrink_on(&runner, &spec, known, effort, |best| proceed(runs + best.runs));
         let shrunk = shrunk.expect("a run that has just failed must fail again");
         runs += shrunk.runs;
         (shrunk.spec, distance)
     });
     Refresh { found, runs, misses: nearby.misses }
-}
-
-fn run(spec: &RunSpec) -> RunResult {
-    run_spec(spec, RunContext::default())
 }

@@ -3,25 +3,42 @@
 use std::collections::BTreeMap;
 
 use contract::Bugs;
-use run::{RunResult, RunSpec, panics};
+use run::{RunContext, RunResult, RunSpec, panics};
 use serde::Serialize;
 
-use super::run;
+use crate::batch::RunLimits;
 use crate::replay::SavedRun;
-use crate::report::{Finding, FindingKind, Fired, Report, Verdict};
+use crate::report::{Ending, Finding, FindingKind, Fired, Report, Verdict};
 use crate::scenario::KnownFinding;
+use crate::shrink::passes_without_its_bug;
+
+/// The facts that the search reads of a nearby run.
+#[derive(Debug)]
+pub(super) struct NearbyRun {
+    pub(super) outcome: Outcome,
+    pub(super) events: u64,
+}
 
 /// What a nearby run says about the saved finding.
+#[derive(Debug)]
 pub(super) enum Outcome {
-    Found(Box<Report>),
+    Found(Box<Found>),
     Missed(Miss),
 }
 
+#[derive(Debug)]
+pub(super) struct Found {
+    pub(super) ending: Ending,
+    pub(super) report: Report,
+}
+
 /// One of [`Misses`].
+#[derive(Debug)]
 pub(super) enum Miss {
     Passed,
     Idle,
     Inconclusive,
+    BadInput(String),
     Known,
     Other { signature: String },
 }
@@ -36,6 +53,9 @@ pub struct Misses {
     pub idle: u64,
     /// They reached no verdict.
     pub inconclusive: u64,
+    /// The [bad input](Ending::BadInput) of the first inconclusive run that has any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub bad_input: Option<String>,
     /// They ended with a known finding.
     pub known: u64,
     /// They ended with another finding, by its signature.
@@ -48,24 +68,42 @@ impl Misses {
             Miss::Passed => self.passed += 1,
             Miss::Idle => self.idle += 1,
             Miss::Inconclusive => self.inconclusive += 1,
+            Miss::BadInput(why) => {
+                self.inconclusive += 1;
+                self.bad_input.get_or_insert(why);
+            }
             Miss::Known => self.known += 1,
             Miss::Other { signature } => *self.other.entry(signature).or_default() += 1,
         }
     }
 }
 
-impl Outcome {
-    pub(super) fn of(saved: &SavedRun, known: &[KnownFinding], spec: &RunSpec, result: RunResult) -> Self {
-        if has_saved_verdict(saved, known, spec, &result) {
-            return Self::Found(Box::new(result.report));
+impl NearbyRun {
+    /// Runs a spec, and compares it with the saved run.
+    pub(super) fn of(
+        saved: &SavedRun,
+        known: &[KnownFinding],
+        spec: &RunSpec,
+        limits: &RunLimits<'_>,
+    ) -> Self {
+        let Ok(result) = limits.run(spec, RunContext::default()) else {
+            // An aborted run does not count its events, so it costs its whole budget.
+            return Self { outcome: Outcome::Missed(Miss::Inconclusive), events: spec.events };
+        };
+        let events = result.report.world.events;
+        if has_saved_verdict(saved, known, spec, &result, limits) {
+            let found = Found { ending: result.ending, report: result.report };
+            return Self { outcome: Outcome::Found(Box::new(found)), events };
         }
-        Self::Missed(match &result.report.verdict {
-            Verdict::Ok if is_idle(saved, &result) => Miss::Idle,
-            Verdict::Ok => Miss::Passed,
-            Verdict::Inconclusive { .. } => Miss::Inconclusive,
-            Verdict::Violation(_) if KnownFinding::of_run(known, &result).is_some() => Miss::Known,
-            Verdict::Violation(finding) => Miss::Other { signature: finding.signature.clone() },
-        })
+        let miss = match &result.ending {
+            Ending::Passed if is_idle(saved, &result) => Miss::Idle,
+            Ending::Passed => Miss::Passed,
+            Ending::Violation(_) if KnownFinding::of_run(known, &result).is_some() => Miss::Known,
+            Ending::Violation(violation) => Miss::Other { signature: violation.signature.clone() },
+            Ending::BadInput(why) => Miss::BadInput(why.clone()),
+            _ => Miss::Inconclusive,
+        };
+        Self { outcome: Outcome::Missed(miss), events }
     }
 }
 
@@ -83,19 +121,15 @@ pub(super) fn has_saved_verdict(
     known: &[KnownFinding],
     spec: &RunSpec,
     result: &RunResult,
+    limits: &RunLimits<'_>,
 ) -> bool {
     // A known finding may have the signature of another one.
     if KnownFinding::of_run(known, result) != known.iter().find(|finding| saved.shows(finding)) {
         return false;
     }
     let report = &result.report;
-    let needs_its_bug = || {
-        let mut healthy = spec.clone();
-        healthy.bugs = Bugs::NONE;
-        !matches!(run(&healthy).report.verdict, Verdict::Violation(_))
-    };
     let is_alike = saved.fails_alike(report) || is_same_assertion(&saved.verdict, &report.verdict);
-    is_alike && (spec.bugs == Bugs::NONE || needs_its_bug())
+    is_alike && (spec.bugs == Bugs::NONE || passes_without_its_bug(spec, limits))
 }
 
 /// An assertion that has moved keeps its words, and one that was reworded keeps its place.

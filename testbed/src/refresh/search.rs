@@ -1,16 +1,14 @@
 //! The order in which nearby runs are tried, and the effort that they take.
 
-use std::sync::OnceLock;
-
 use run::{RunResult, RunSpec};
 
 use super::nearby::Distance::{Kinds, Operations, Repeated, Scenario, Timing, Unshrunk, World};
 use super::nearby::{Distance, Neighbourhood};
-use super::outcome::{Misses, Outcome};
-use super::run;
+use super::outcome::{Misses, NearbyRun, Outcome};
+use crate::batch::{Runner, Workers};
 use crate::replay::SavedRun;
-use crate::report::Report;
-use crate::shrink::{Effort, Workers};
+use crate::report::{Ending, Report};
+use crate::shrink::Effort;
 
 /// The number of runs that start together.
 const BATCH: usize = 16;
@@ -31,6 +29,8 @@ pub struct NearbyFailure {
     pub spec: RunSpec,
     /// How it differs from the saved run.
     pub distance: Distance,
+    /// How it ended.
+    pub ending: Ending,
     /// Its result.
     pub report: Report,
 }
@@ -68,7 +68,8 @@ pub fn search_nearby(
     }
     let result =
         NearbyRuns { has_scenario: near.drawn_anew(saved.spec.seed).is_some(), ..NearbyRuns::default() };
-    let mut search = NearbySearch { saved, near, effort, workers, proceed, result, drawn: 0, events: 0 };
+    let runner = Runner::new(workers);
+    let mut search = NearbySearch { saved, near, effort, runner, proceed, result, drawn: 0, events: 0 };
     if now.guests.is_some() {
         search.take_turns();
     } else {
@@ -81,7 +82,7 @@ struct NearbySearch<'a> {
     saved: &'a SavedRun,
     near: Neighbourhood<'a>,
     effort: Effort,
-    workers: &'a dyn Workers,
+    runner: Runner<'a>,
     proceed: &'a mut dyn FnMut(u64) -> bool,
     result: NearbyRuns,
     /// The number of the last draw. Some draws give no run.
@@ -141,26 +142,19 @@ impl NearbySearch<'_> {
     fn try_all(&mut self, batch: Vec<(RunSpec, Distance)>) {
         let saved = self.saved;
         let known = self.near.scenario.map(|scenario| scenario.known_findings()).unwrap_or_default();
-        let outcomes = [const { OnceLock::new() }; BATCH];
-        self.workers.until(batch.len(), &|index| {
-            let (spec, _) = &batch[index];
-            let result = run(spec);
-            let events = result.report.world.events;
-            let (outcome, _) =
-                outcomes[index].get_or_init(|| (Outcome::of(saved, known, spec, result), events));
-            matches!(outcome, Outcome::Found(_))
-        });
-        // Other threads may have finished runs after the first find. Those must not count.
-        for ((spec, distance), outcome) in batch.into_iter().zip(outcomes) {
-            let (outcome, events) =
-                outcome.into_inner().expect("workers must finish every job up to a success");
+        let runs = self.runner.collect(
+            batch.iter(),
+            |(spec, _), limits| NearbyRun::of(saved, known, spec, limits),
+            |run| matches!(run.outcome, Outcome::Found(_)),
+        );
+        for ((spec, distance), NearbyRun { outcome, events }) in batch.into_iter().zip(runs) {
             self.result.runs += 1;
             self.events += events;
             match outcome {
                 Outcome::Missed(miss) => self.result.misses.add(miss),
-                Outcome::Found(report) => {
-                    self.result.found = Some(NearbyFailure { spec, distance, report: *report });
-                    return;
+                Outcome::Found(found) => {
+                    self.result.found =
+                        Some(NearbyFailure { spec, distance, ending: found.ending, report: found.report });
                 }
             }
         }

@@ -15,7 +15,7 @@ const TIME_GRAIN: Duration = Duration::from_millis(20);
 /// A list of commands' faults or operations is cut into more pieces only while that removes a quarter of it.
 const PIECES_MAX: usize = 12;
 
-impl ShrinkSearch<'_> {
+impl ShrinkSearch<'_, '_> {
     pub(super) fn cut(&mut self) {
         self.expect_less();
         let concrete = as_struck(&self.best, |fired| Trigger::At(fired.at));
@@ -47,7 +47,7 @@ impl ShrinkSearch<'_> {
         }
         let mut spec = self.best.spec.clone();
         // A cost budget is an expectation that is named after its signature.
-        let failed = timeline::expectation_of(&self.finding.check).unwrap_or(&self.finding.signature);
+        let failed = timeline::expectation_of(&self.violation.check).unwrap_or(&self.violation.signature);
         spec.expectations.retain(|expected| expected.name == failed);
         if spec != self.best.spec {
             self.accept(spec);

@@ -20,7 +20,7 @@ use crate::spec::{RunSpec, ScheduleEntry};
 
 const MINIATURES_MAX: usize = 160;
 
-impl ShrinkSearch<'_> {
+impl ShrinkSearch<'_, '_> {
     pub(super) fn follow_evidence(&mut self) {
         self.expect_less();
         let concrete = as_struck(&self.best, |fired| Trigger::At(fired.at));

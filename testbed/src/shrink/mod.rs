@@ -31,25 +31,29 @@ mod moves;
 mod reductions;
 mod search;
 mod stalls;
+mod summary;
 mod timing;
 mod weight;
-mod workers;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use contract::Time;
+use run::RunContext;
 
+use crate::batch::Runner;
 use crate::fingerprint::Fingerprints;
 use crate::replay::SavedRun;
-use crate::report::{FindingKind, Report, Subjects, Verdict};
+use crate::report::{Ending, FindingKind, Report, Verdict, Violation};
 use crate::scenario::{KnownFinding, Source};
 use crate::spec::RunSpec;
 use crate::trail::Trail;
 use search::{FailingRun, ShrinkSearch};
+use summary::FailureSummary;
 
+pub use crate::batch::{InTurn, Shared, Workers};
 pub use crate::compat::{Shrunk, shrink};
-pub use workers::{InTurn, Shared, Workers};
+pub(crate) use search::passes_without_its_bug;
 
 /// How much work shrinking may cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,7 +110,8 @@ pub struct ShrunkRun {
     pub runs: u64,
     /// Whether shrinking ran out of effort or was stopped before reaching a minimum.
     pub cut_short: bool,
-    subjects: Subjects,
+    /// The violation of its run.
+    pub violation: Violation,
     host_paths: Option<BTreeSet<PathBuf>>,
 }
 
@@ -114,7 +119,7 @@ impl ShrunkRun {
     /// Its replay, without another run. Unlike [`SavedRun::record`], this leaves the [trail](SavedRun::trail) empty.
     pub fn replay(&self, scenario: Source) -> SavedRun {
         let mut replay = SavedRun::new(scenario, self.spec.clone(), &self.report, Trail::default());
-        replay.subjects = self.subjects.clone();
+        replay.subjects = (*self.violation.subjects).clone();
         let host = self.spec.system.commands.as_ref().map(|it| it.host.clone()).unwrap_or_default();
         replay.fingerprints = self.host_paths.as_ref().map(|paths| Fingerprints::of_paths(host, paths));
         replay
@@ -168,14 +173,27 @@ pub fn shrink_spec_stepwise(
     known: &[KnownFinding],
     effort: Effort,
     workers: &dyn Workers,
-    mut proceed: impl FnMut(ShrunkRun) -> bool,
+    proceed: impl FnMut(ShrunkRun) -> bool,
 ) -> Result<ShrunkRun, DoesNotFail> {
-    let first = FailingRun::of(spec.clone(), known);
-    let Verdict::Violation(finding) = &first.report.verdict else {
-        return Err(DoesNotFail { verdict: first.report.verdict });
-    };
-    let finding = finding.clone();
-    let mut search = ShrinkSearch::new(first, finding, known, effort, workers, &mut proceed);
+    shrink_on(&Runner::new(workers), spec, known, effort, proceed)
+        .map_err(|ending| DoesNotFail { verdict: ending.into() })
+}
+
+/// Like [`shrink_spec_stepwise`], within the limits of `runner`. An interruption ends the search with the best result
+/// so far.
+///
+/// # Errors
+/// The ending of the spec's run, if that is no violation.
+pub fn shrink_on(
+    runner: &Runner<'_>,
+    spec: &RunSpec,
+    known: &[KnownFinding],
+    effort: Effort,
+    mut proceed: impl FnMut(ShrunkRun) -> bool,
+) -> Result<ShrunkRun, Ending> {
+    let run = runner.limits().run(spec, RunContext::default()).map_err(Ending::Limit)?;
+    let first = FailingRun::new(spec.clone(), FailureSummary::of(spec, run, known)?);
+    let mut search = ShrinkSearch::new(first, known, effort, runner, &mut proceed);
     search.exhaust();
     Ok(search.result())
 }
@@ -191,7 +209,7 @@ const COMMAND_SALTS: usize = 3;
 /// The shortest run of SQL first elects leaders and creates tables, which takes thousands of events.
 const SQL_DRAWS_DIVISOR: u64 = 40;
 
-impl ShrinkSearch<'_> {
+impl ShrinkSearch<'_, '_> {
     fn exhaust(&mut self) {
         if self.has_commands() && !self.needs_whole_run() {
             return self.follow_evidence();
@@ -241,10 +259,10 @@ impl ShrinkSearch<'_> {
     /// Whether this is a failure of liveness, availability or cost. The workload and the quiet tail must then stay unchanged, or any
     /// spec would fail.
     fn needs_whole_run(&self) -> bool {
-        match self.finding.kind() {
+        match self.violation.kind {
             FindingKind::Cost | FindingKind::Threshold | FindingKind::Availability => true,
             // Only the demand for a number of answers has no shape. A smaller workload can meet the other demands.
-            FindingKind::Liveness => !self.finding.has_shape(),
+            FindingKind::Liveness => self.violation.signature == self.violation.check,
             _ => false,
         }
     }

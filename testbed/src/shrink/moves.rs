@@ -24,7 +24,7 @@ const GRAIN: Duration = Duration::from_millis(100);
 const EARLY_TRIES: u32 = 9;
 const FAULT_TRIES: u32 = 48;
 
-impl ShrinkSearch<'_> {
+impl ShrinkSearch<'_, '_> {
     /// Tries the last part of the run at its beginning.
     pub(super) fn move_end_forward(&mut self) {
         let spec = self.best.spec.clone();

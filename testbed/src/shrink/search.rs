@@ -1,16 +1,15 @@
 //! The search state: the lightest failing spec so far, and the effort spent.
 
-use std::collections::BTreeSet;
-use std::path::PathBuf;
-use std::sync::OnceLock;
+use std::ops::Deref;
 
-use contract::{Bugs, ClientId, EventKind, Outcome, Seed, Time};
+use contract::{Bugs, Seed};
 use run::{RunContext, RunSpec};
 
-use super::weight::{least, weight};
-use super::{Effort, ShrunkRun, Size, Workers};
-use crate::registry;
-use crate::report::{Finding, Fired, Report, Subjects, ThreadStall, Verdict};
+use super::summary::FailureSummary;
+use super::weight::least;
+use super::{Effort, ShrunkRun, Size};
+use crate::batch::{RunLimits, Runner};
+use crate::report::Violation;
 use crate::scenario::KnownFinding;
 
 /// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
@@ -20,59 +19,22 @@ const BATCH: usize = 32;
 /// A spec that reproduces the failure, and its run.
 pub(super) struct FailingRun {
     pub(super) spec: RunSpec,
-    pub(super) report: Report,
-    /// Its faults and its end, in the time of the spec.
-    pub(super) fired: Vec<Fired>,
-    pub(super) end: Time,
-    /// When its violation showed, and when an operation first succeeded.
-    pub(super) shown_at: Time,
-    pub(super) serves_from: Time,
-    pub(super) invoked: Vec<(ClientId, u64)>,
-    pub(super) witnesses: BTreeSet<(ClientId, u64)>,
-    pub(super) stalls: Vec<ThreadStall>,
-    /// See [`RunResult::load_start`](run::RunResult::load_start).
-    pub(super) load_start: Time,
-    subjects: Subjects,
-    /// `None` if it has no commands.
-    host_paths: Option<BTreeSet<PathBuf>>,
-    weight: u64,
-    /// The name of the known finding that it shows.
-    known: Option<String>,
+    summary: FailureSummary,
+}
+
+impl Deref for FailingRun {
+    type Target = FailureSummary;
+
+    fn deref(&self) -> &FailureSummary {
+        &self.summary
+    }
 }
 
 impl FailingRun {
-    /// Runs and weighs a spec.
-    pub(super) fn of(mut spec: RunSpec, known: &[KnownFinding]) -> Self {
-        let run = registry::run_spec(&spec, RunContext::default());
-        let weight = weight(&spec, &run.report, run.invoked.len());
-        let known = KnownFinding::of_run(known, &run).map(|finding| finding.name.clone());
-        let fired = run.fired_in_spec_time();
-        let end = run.spec_time(run.report.simulated);
-        let shown_at = run.violated_at.map_or(end, |at| run.spec_time(at));
-        let answer =
-            run.history.events().iter().find(|it| matches!(it.kind, EventKind::Return(Outcome::Ok(_))));
-        let serves_from = answer.map_or(Time::ZERO, |answer| run.spec_time(answer.time));
-        let subjects = run.ending.violation().map(|it| (*it.subjects).clone()).unwrap_or_default();
-        let host_paths = run.guests.as_ref().map(|guests| guests.host_paths.clone());
-        let guests = run.guests.unwrap_or_default();
+    pub(super) fn new(mut spec: RunSpec, summary: FailureSummary) -> Self {
         // Finding a loop again would take seconds in each later run.
-        spec.busy_loops = guests.busy_loops;
-        Self {
-            spec,
-            fired,
-            end,
-            shown_at,
-            serves_from,
-            witnesses: run.witnesses,
-            report: run.report,
-            invoked: run.invoked,
-            stalls: guests.stalls,
-            load_start: run.load_start,
-            subjects,
-            host_paths,
-            weight,
-            known,
-        }
+        spec.busy_loops.clone_from(&summary.busy_loops);
+        Self { spec, summary }
     }
 
     pub(super) fn size(&self) -> Size {
@@ -87,28 +49,24 @@ impl FailingRun {
             time: self.report.simulated,
         }
     }
-
-    fn fails_as(&self, other: &Self) -> bool {
-        self.report.verdict.agrees(&other.report.verdict) && self.known == other.known
-    }
 }
 
-/// A finished attempt: its event count, and the spec with its run if it is the new best.
+/// A finished attempt: its event count, and its run if that is the new best.
 struct ShrinkAttempt {
     events: u64,
-    better: Option<Box<FailingRun>>,
+    better: Option<Box<FailureSummary>>,
 }
 
-pub(super) struct ShrinkSearch<'a> {
+pub(super) struct ShrinkSearch<'a, 'r> {
     pub(super) best: FailingRun,
-    /// The finding of the original run.
-    pub(super) finding: Finding,
+    /// The violation of the original run.
+    pub(super) violation: Violation,
     known: &'a [KnownFinding],
     pub(super) stopped: bool,
     pub(super) runs: u64,
     events: u64,
     effort: Effort,
-    workers: &'a dyn Workers,
+    runner: &'a Runner<'r>,
     proceed: &'a mut dyn FnMut(ShrunkRun) -> bool,
     /// The specs of commands that have run. Built-in runs are too many to remember, and cheap to repeat.
     tried: Vec<RunSpec>,
@@ -119,27 +77,26 @@ pub(super) struct ShrinkSearch<'a> {
     bug_decides: bool,
 }
 
-impl<'a> ShrinkSearch<'a> {
+impl<'a, 'r> ShrinkSearch<'a, 'r> {
     pub(super) fn new(
         best: FailingRun,
-        finding: Finding,
         known: &'a [KnownFinding],
         effort: Effort,
-        workers: &'a dyn Workers,
+        runner: &'a Runner<'r>,
         proceed: &'a mut dyn FnMut(ShrunkRun) -> bool,
     ) -> Self {
-        let bug_decides = best.spec.bugs != Bugs::NONE && passes_without_its_bug(&best.spec);
+        let bug_decides = best.spec.bugs != Bugs::NONE && passes_without_its_bug(&best.spec, runner.limits());
         Self {
             tried: Vec::from_iter(best.spec.system.commands.as_ref().map(|_| best.spec.clone())),
             before: best.size(),
+            violation: best.violation.clone(),
             best,
-            finding,
             known,
             stopped: false,
             runs: 0,
             events: 0,
             effort,
-            workers,
+            runner,
             proceed,
             salts: 0,
             bug_decides,
@@ -169,37 +126,32 @@ impl<'a> ShrinkSearch<'a> {
     }
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
-        let outcomes: Vec<OnceLock<Option<ShrinkAttempt>>> = specs.iter().map(|_| OnceLock::new()).collect();
-        let best = &self.best;
-        let known = self.known;
-        let tried = &self.tried;
-        let bug_decides = self.bug_decides;
-        self.workers.until(specs.len(), &|index| {
-            let spec = Some(&specs[index]).filter(|spec| !tried.contains(spec));
-            let outcome = spec.and_then(|spec| attempt(spec, best, known, bug_decides));
-            let better = outcome.as_ref().is_some_and(|outcome| outcome.better.is_some());
-            assert!(outcomes[index].set(outcome).is_ok(), "a worker ran the same job twice");
-            better
-        });
+        let Self { best, known, tried, bug_decides, .. } = &*self;
+        let attempts = self.runner.collect(
+            specs.iter(),
+            |spec, limits| {
+                // A spec that cannot be lighter needs no run.
+                let is_useless = tried.contains(spec) || least(spec) >= best.weight;
+                (!is_useless).then(|| attempt(spec, best, known, *bug_decides, limits))
+            },
+            |attempt| attempt.as_ref().is_some_and(|attempt| attempt.better.is_some()),
+        );
         let mut found = None;
-        for (index, outcome) in outcomes.into_iter().enumerate() {
-            let outcome =
-                outcome.into_inner().expect("workers must finish every job up to the first success");
-            let Some(outcome) = outcome else { continue };
+        for (index, attempt) in attempts.into_iter().enumerate() {
+            let Some(attempt) = attempt else { continue };
             if self.has_commands() {
                 self.tried.push(specs[index].clone());
             }
             self.runs += 1;
-            self.events += outcome.events;
-            if let Some(better) = outcome.better {
-                self.best = *better;
+            self.events += attempt.events;
+            if let Some(better) = attempt.better {
+                self.best = FailingRun::new(specs[index].clone(), *better);
                 found = Some(index);
-                break;
             }
         }
         let interim = ShrunkRun { cut_short: true, ..self.result() };
         let spent = self.runs >= self.effort.runs || self.events >= self.effort.events;
-        self.stopped |= !(self.proceed)(interim) || spent;
+        self.stopped |= !(self.proceed)(interim) || spent || self.runner.limits().is_interrupted();
         found
     }
 
@@ -211,7 +163,7 @@ impl<'a> ShrinkSearch<'a> {
             after: self.best.size(),
             runs: self.runs,
             cut_short: self.stopped,
-            subjects: self.best.subjects.clone(),
+            violation: self.best.violation.clone(),
             host_paths: self.best.host_paths.clone(),
         }
     }
@@ -225,26 +177,31 @@ impl<'a> ShrinkSearch<'a> {
 }
 
 /// Whether the spec has no violation once its planted bug is removed.
-fn passes_without_its_bug(spec: &RunSpec) -> bool {
+pub(crate) fn passes_without_its_bug(spec: &RunSpec, limits: &RunLimits<'_>) -> bool {
     let mut healthy = spec.clone();
     healthy.bugs = Bugs::NONE;
-    !matches!(registry::run_spec(&healthy, RunContext::default()).report.verdict, Verdict::Violation(_))
+    limits.run(&healthy, RunContext::default()).is_ok_and(|run| run.ending.violation().is_none())
 }
 
-/// Tries a spec. Returns `None` without running it if its minimum weight is too high.
 fn attempt(
     spec: &RunSpec,
-    best: &FailingRun,
+    best: &FailureSummary,
     known: &[KnownFinding],
     bug_decides: bool,
-) -> Option<ShrinkAttempt> {
-    if least(spec) >= best.weight {
-        return None;
-    }
-    let run = FailingRun::of(spec.clone(), known);
+    limits: &RunLimits<'_>,
+) -> ShrinkAttempt {
+    let Ok(run) = limits.run(spec, RunContext::default()) else {
+        // An aborted run does not count its events, so it costs its whole budget.
+        return ShrinkAttempt { events: spec.events, better: None };
+    };
     let events = run.report.world.events;
-    let better =
-        run.fails_as(best) && run.weight < best.weight && (!bug_decides || passes_without_its_bug(spec));
-    let better = better.then(|| Box::new(run));
-    Some(ShrinkAttempt { events, better })
+    let is_better = |run: &FailureSummary| {
+        run.fails_as(best)
+            && run.weight < best.weight
+            && (!bug_decides || passes_without_its_bug(spec, limits))
+    };
+    ShrinkAttempt {
+        events,
+        better: FailureSummary::of(spec, run, known).ok().filter(is_better).map(Box::new),
+    }
 }

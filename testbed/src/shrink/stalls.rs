@@ -12,9 +12,9 @@ use sim::code::CodePlace;
 use super::cut::ending;
 use super::fault_reductions::lengthened;
 use super::search::{FailingRun, ShrinkSearch};
+use super::summary::Stall;
 use super::timing::{first_strike, spread, starting_at};
 use crate::plan::{Action, Draw, Kind, Measures, PlannedFault, Settings, Target, Targets, Trigger, origin};
-use crate::report::ThreadStall;
 use crate::spec::{RunSpec, StallPlaces};
 
 /// The most groups of one size that are tried.
@@ -34,7 +34,7 @@ const AFTERMATH: Duration = Duration::from_millis(300);
 /// The further moments at which single stalls are tried.
 const MOMENTS: u32 = 100;
 
-impl ShrinkSearch<'_> {
+impl ShrinkSearch<'_, '_> {
     pub(super) fn cut_stalls(&mut self) {
         if self.has_drawn_stalls() {
             // A failure that needs no stall may still need the timing that the stalls gave.
@@ -111,7 +111,7 @@ impl ShrinkSearch<'_> {
 }
 
 /// The stalls of a run, the likeliest cause first. That is a long one shortly before the failure.
-fn suspects(run: &FailingRun) -> Vec<&ThreadStall> {
+fn suspects(run: &FailingRun) -> Vec<&Stall> {
     let shown_at = run.load_start + run.shown_at.since(Time::ZERO);
     let mut stalls = Vec::from_iter(run.stalls.iter().rev());
     stalls.sort_by_key(|it| {
@@ -155,14 +155,14 @@ fn at_places(spec: &RunSpec, places: &[CodePlace]) -> RunSpec {
 }
 
 /// One long stall in place of successive ones at one place. Together those may have kept a thread away for long enough.
-fn joined(chain: &[ThreadStall]) -> Option<ThreadStall> {
+fn joined(chain: &[Stall]) -> Option<Stall> {
     let mut long = chain.first()?.clone();
     long.until = chain.iter().map(|stall| stall.until).max()?;
     chain.iter().all(|stall| stall.node == long.node && stall.place == long.place).then_some(long)
 }
 
 /// Replaces the faults that draw stalls with one for each of these stalls.
-fn pinned(best: &FailingRun, stalls: &[ThreadStall]) -> RunSpec {
+fn pinned(best: &FailingRun, stalls: &[Stall]) -> RunSpec {
     let mut spec = best.spec.clone();
     for fault in best.spec.faults().filter(|fault| fault.action.kind == Kind::ThreadStall) {
         spec.fault_details.remove(origin(&fault.name));

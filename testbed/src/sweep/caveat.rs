@@ -2,7 +2,7 @@
 
 use contract::{Bug, Seed};
 
-use super::{End, ScenarioTotals, Sweep};
+use super::{BadInputRuns, End, ScenarioTotals, Sweep};
 use crate::plan::Sometimes;
 use crate::report::{PropertyStatus, RunWarning};
 use crate::usual::Shift;
@@ -23,6 +23,8 @@ pub enum Conclusion {
     Incomplete,
     /// A scenario is invalid for one of the seeds.
     InvalidScenario,
+    /// A run had bad input. The test is then wrong, and its other results are in doubt.
+    BadInput,
 }
 
 /// A fact that weakens a sweep's conclusion.
@@ -50,7 +52,7 @@ pub enum Caveat {
         /// The limit that ended the first.
         why: String,
     },
-    /// Some runs ended without a verdict.
+    /// Some runs ended without a verdict, and without bad input.
     Inconclusive {
         /// The number of those runs.
         runs: u64,
@@ -81,6 +83,8 @@ pub enum Caveat {
         /// Which of the two it is.
         status: PropertyStatus,
     },
+    /// Some runs had bad input.
+    BadInput(BadInputRuns),
 }
 
 impl Caveat {
@@ -102,6 +106,7 @@ impl Caveat {
             Self::Shifted(_) => Conclusion::Violation,
             Self::SeedsMissing => Conclusion::Incomplete,
             Self::InvalidScenario => Conclusion::InvalidScenario,
+            Self::BadInput(_) => Conclusion::BadInput,
         }
     }
 }
@@ -129,14 +134,15 @@ impl Sweep<'_> {
 
     /// The caveats of one of this sweep's scenarios.
     pub fn caveats_of(&self, totals: &ScenarioTotals<'_>) -> Vec<Caveat> {
-        let ScenarioTotals { scenario, tally, unfinished, unstable, .. } = totals;
-        let mut caveats = Vec::from_iter(unstable.first().copied().map(Caveat::Unstable));
+        let ScenarioTotals { scenario, tally, unfinished, unstable, undecided, bad_input, .. } = totals;
+        let mut caveats = Vec::from_iter(bad_input.clone().map(Caveat::BadInput));
+        caveats.extend(unstable.first().copied().map(Caveat::Unstable));
         if let Some((index, why)) = unfinished.first_key_value() {
             let (runs, first) = (unfinished.len() as u64, self.work.seeds.get(*index));
             caveats.push(Caveat::Unfinished { runs, first, why: why.clone() });
         }
-        if tally.inconclusive > 0 {
-            let (runs, seeds) = (tally.inconclusive, tally.inconclusive_seeds.clone());
+        if undecided.inconclusive > 0 {
+            let (runs, seeds) = (undecided.inconclusive, undecided.inconclusive_seeds.clone());
             caveats.push(Caveat::Inconclusive { runs, seeds });
         }
         caveats.extend(totals.is_unanswered().then_some(Caveat::NoOperationAnswered));

@@ -1,7 +1,7 @@
 //! Sweeps: scenarios run with many seeds.
 //!
 //! ```text
-//! Work → the caller's workers ─┐
+//!            Work → Runner ────┐
 //!   records of earlier sweeps ─┼→ RunRecord → Sweep → findings, caveats, Conclusion
 //!             files of shards ─┘
 //! ```
@@ -10,7 +10,7 @@
 //!
 //! A record also says which *usual claims* held. [`usual`](crate::usual) tests their shares over all runs.
 //!
-//! This module starts no thread and reads no clock. The caller supplies workers and limits to [`Work::run`].
+//! This module reads no clock. The caller gives [`Work::run_on`] a runner with its workers and limits.
 //!
 //! The Cargo feature `saved-sweeps` adds the module `saved`, which has everything that uses files.
 
@@ -32,7 +32,8 @@ pub use record::{RunRecord, summary_evidence};
 pub use select::{Selection, SelectionError};
 pub use tally::{Count, Group, Outcome, Tally};
 pub use totals::{
-    End, FindingDetails, KnownRuns, SavedReplays, ScenarioTotals, Sweep, SweepFinding, UnsavedReplay,
+    BadInputRuns, End, FindingDetails, KnownRuns, SavedReplays, ScenarioTotals, Sweep, SweepFinding,
+    UnsavedReplay,
 };
 pub use work::{Task, Work};
 

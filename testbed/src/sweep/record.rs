@@ -11,7 +11,9 @@ use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
 use crate::replay::SavedRun;
-use crate::report::{Finding, FindingKind, Properties, Report, RunWarning, SITUATIONS, Verdict, lasting};
+use crate::report::{
+    Ending, Finding, FindingKind, Properties, Report, RunWarning, SITUATIONS, Violation, lasting,
+};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::trail::Recorder;
 use crate::twice;
@@ -46,6 +48,9 @@ pub struct RunRecord {
     /// Why the run is inconclusive.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) undecided: Option<String>,
+    /// The run is inconclusive because of bad input, which `undecided` describes.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) bad_input: bool,
     /// The facts that weaken a pass.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) warnings: BTreeSet<RunWarning>,
@@ -74,6 +79,9 @@ pub struct RunRecord {
     #[serde(skip_serializing_if = "is_default")]
     pub(super) properties: Properties,
     #[serde(skip)]
+    violation: Option<Box<Violation>>,
+    /// The violation as [`RunRecord::finding`] lends it.
+    #[serde(skip)]
     finding: Option<Box<Finding>>,
     /// The run failed, and its second run has not ended.
     #[serde(skip)]
@@ -81,6 +89,27 @@ pub struct RunRecord {
     /// The replay, if the second run has recorded it.
     #[serde(skip)]
     pub(super) replay: Option<Box<SavedRun>>,
+}
+
+/// A record with the parts that its line in a file omits.
+#[derive(Debug)]
+pub(super) struct WholeRecord {
+    pub(super) record: RunRecord,
+    violation: Option<Box<Violation>>,
+    replay: Option<Box<SavedRun>>,
+}
+
+impl From<RunRecord> for WholeRecord {
+    fn from(mut record: RunRecord) -> Self {
+        record.finding = None;
+        Self { violation: record.violation.take(), replay: record.replay.take(), record }
+    }
+}
+
+impl From<WholeRecord> for RunRecord {
+    fn from(WholeRecord { record, violation, replay }: WholeRecord) -> Self {
+        Self { replay, ..record }.with_violation(violation)
+    }
 }
 
 /// The evidence that a summary shows. The message of a liveness finding says nothing without the nodes' states, nor
@@ -185,12 +214,12 @@ impl RunRecord {
                 warnings: run.warnings,
                 properties: run.guests.as_ref().map(|guests| guests.properties.clone()).unwrap_or_default(),
                 unsupported: run.guests.unwrap_or_default().unsupported_calls,
-                usual: if run.report.verdict == Verdict::Ok {
+                usual: if run.ending == Ending::Passed {
                     usual::judge(claims, &run.measurements)
                 } else {
                     Vec::new()
                 },
-                ..Self::of(&run.report)
+                ..Self::of(&run.report, &run.ending)
             },
             Err(why) => Self::unfinished(why.to_string()),
         }
@@ -204,27 +233,33 @@ impl RunRecord {
         (self.digest, &self.outcome, &self.finding) == (other.digest, &other.outcome, &other.finding)
     }
 
-    fn of(report: &Report) -> Self {
+    fn with_violation(self, violation: Option<Box<Violation>>) -> Self {
+        let finding = violation.as_deref().map(|violation| Box::new(violation.clone().into()));
+        Self { violation, finding, ..self }
+    }
+
+    fn of(report: &Report, ending: &Ending) -> Self {
         let mut counts: Vec<_> = SITUATIONS.iter().map(|situation| (situation.count)(report)).collect();
         while counts.pop_if(|count| count.is_none()).is_some() {}
         let own = report.counts().skip(counts.iter().flatten().count());
-        let finding = if let Verdict::Violation(finding) = &report.verdict { Some(finding) } else { None };
-        Self {
+        let mut record = Self {
             digest: Some(report.digest),
             ns: report.simulated.0,
             own: own.map(|(name, times)| (name.to_owned(), times)).collect(),
             counts,
             outcome: Outcome::from(&report.verdict),
-            undecided: match &report.verdict {
-                Verdict::Inconclusive { what } => Some(what.clone()),
-                Verdict::Ok | Verdict::Violation(_) => None,
+            undecided: match ending {
+                Ending::BadInput(why) | Ending::Undecided(why) => Some(why.clone()),
+                _ => None,
             },
+            bad_input: matches!(ending, Ending::BadInput(_)),
             idle: report.operations.invoked == 0,
-            evidence: finding.map_or(Vec::new(), |finding| summary_evidence(finding).to_vec()),
             met_bug: report.bug.is_some_and(|bug| bug.was_consulted()),
-            finding: finding.cloned().map(Box::new),
             ..Self::default()
         }
+        .with_violation(ending.violation().cloned().map(Box::new));
+        record.evidence = record.finding().map(summary_evidence).unwrap_or_default().to_vec();
+        record
     }
 
     /// The run's seed.
@@ -238,6 +273,11 @@ impl RunRecord {
     }
 
     /// The violation with all its evidence. A record that was read from a file has none.
+    pub fn violation(&self) -> Option<&Violation> {
+        self.violation.as_deref()
+    }
+
+    /// The [violation](Self::violation) as its released type.
     pub fn finding(&self) -> Option<&Finding> {
         self.finding.as_deref()
     }
@@ -257,6 +297,10 @@ impl RunRecord {
 
     pub(super) fn is_pass(&self) -> bool {
         self.digest.is_some() && self.outcome == Outcome::Ok
+    }
+
+    pub(super) fn is_inconclusive(&self) -> bool {
+        self.digest.is_some() && self.outcome == Outcome::Inconclusive
     }
 
     /// Whether the run invoked an operation and passed its checks.

@@ -6,6 +6,7 @@ use contract::Seed;
 use run::limit::Exceeded;
 
 use super::*;
+use crate::batch::tests::failing_scenario;
 use crate::scenario::{Scenario, Seeds};
 use crate::shrink::InTurn;
 
@@ -76,4 +77,14 @@ fn first_seed_runs_twice_to_check_determinism() {
     };
     let record = RunRecord::run(&work, Task { seed_index: 0, scenario: 0 }, limits, |_, _| {});
     assert_eq!((record.map(|record| record.unstable), runs.get()), (Ok(false), 2));
+}
+
+#[test]
+fn sweep_keeps_the_whole_violation() {
+    let work = Work::new(vec![failing_scenario()], Seeds::range(0, 1));
+    let (task, record) = records(&work, None).remove(0);
+    let violation = record.violation().cloned().expect("the run should fail");
+    let mut sweep = Sweep::new(&work);
+    sweep.add(task, &record);
+    assert_eq!(sweep.findings().next().and_then(|it| it.details.violation.clone()), Some(violation));
 }

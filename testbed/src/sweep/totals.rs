@@ -3,17 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::PathBuf;
-use std::sync::Mutex;
 
 use contract::Seed;
 use serde::{Serialize, Serializer};
 
 use super::index_set::IndexSet;
 use super::{Group, RunRecord, Tally, Task, Work};
+use crate::batch::{Runner, Workers};
 use crate::replay::{Replay, SavedRun};
-use crate::report::{Properties, RunWarning};
+use crate::report::{Properties, RunWarning, Violation};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError, Seeds};
-use crate::shrink::Workers;
 use crate::spec::RunSpec;
 use crate::twice::Difference;
 use crate::usual::{Shift, UsualTally};
@@ -55,8 +54,10 @@ pub struct ScenarioTotals<'a> {
     pub details: BTreeMap<String, FindingDetails>,
     /// The runs of each of the scenario's known findings. They count neither as ok nor as violations.
     pub known_findings: Vec<KnownRuns<'a>>,
-    /// The lowest seed whose run is inconclusive, and the reason.
+    /// The lowest seed whose run is inconclusive without bad input, and the reason.
     pub first_undecided: Option<(Seed, String)>,
+    /// The runs with bad input. The tally counts them as inconclusive.
+    pub bad_input: Option<BadInputRuns>,
     /// The results of the assertions and the test's commands.
     pub properties: Properties,
     work: &'a Work,
@@ -66,9 +67,23 @@ pub struct ScenarioTotals<'a> {
     provisional: Vec<u64>,
     /// The runs that invoked an operation and passed, counted as inconclusive. They are so if no run got an answer.
     busy_passes: Tally,
+    /// The inconclusive runs without bad input.
+    pub(super) undecided: Tally,
     usual: UsualTally,
     /// The warnings that all passing runs share. `None` before the first pass.
     pub(super) warnings: Option<BTreeSet<RunWarning>>,
+}
+
+/// The runs of a scenario that ended with [bad input](crate::report::Ending::BadInput).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct BadInputRuns {
+    /// The number of runs.
+    pub runs: u64,
+    /// Their lowest seed.
+    pub first: Seed,
+    /// What is wrong in the run of that seed.
+    pub why: String,
 }
 
 /// The runs that ended with one known finding.
@@ -89,6 +104,8 @@ pub struct KnownRuns<'a> {
 pub struct FindingDetails {
     /// The [evidence](super::summary_evidence) of the lowest seed.
     pub evidence: Vec<String>,
+    /// The whole violation of that seed, unless its record was read from a file.
+    pub violation: Option<Violation>,
     /// Empty unless the sweep saves replays.
     pub replays: SavedReplays,
 }
@@ -172,6 +189,8 @@ impl<'a> Sweep<'a> {
             details: BTreeMap::new(),
             known_findings: scenario.known_findings().iter().map(unseen).collect(),
             first_undecided: None,
+            bad_input: None,
+            undecided: Tally::default(),
             properties: Properties::default(),
             work,
             recorded: IndexSet::default(),
@@ -193,31 +212,36 @@ impl<'a> Sweep<'a> {
 
     /// Runs the pending tasks without limits, until a run violates a check or differs from its repetition.
     ///
-    /// Returns the record of the first such task, which is the only failure that is added. The record does not depend
+    /// Returns the record of the first such task, which is the last one that is added. So the sweep does not depend
     /// on the number of workers.
     ///
     /// # Errors
     /// If a scenario is invalid for a seed that comes before any failure.
     pub fn run_until_failure(&mut self, workers: &dyn Workers) -> Result<Option<RunRecord>, ScenarioError> {
-        let (work, tasks) = (self.work, self.pending());
-        let shared = Mutex::new((&mut *self, BTreeMap::new()));
-        let unlimited = || || None;
-        work.run(tasks, workers, unlimited, |task, result| {
-            let (sweep, failures) =
-                &mut *shared.lock().expect("no worker should panic while holding the sweep's lock");
-            match result {
-                Ok(record) if !record.is_failure() => sweep.add(task, &record),
-                failure => drop(failures.insert(task, failure)),
-            }
-            !failures.is_empty()
-        });
-        // Tasks start in order, and every started task finishes. So the first entry of `failures` is the earliest
-        // failing task, however the threads were scheduled.
-        let (_, mut failures) =
-            shared.into_inner().expect("no worker should panic while holding the sweep's lock");
-        let Some((task, result)) = failures.pop_first() else { return Ok(None) };
-        self.end = if result.is_ok() { End::Failures } else { End::Refused };
-        let record = result?;
+        let work = self.work;
+        let mut tasks = self.pending();
+        let mut failure = None;
+        let ended = Runner::new(workers).in_order(
+            self.pending(),
+            |task, limits| work.perform(*task, limits, |_, _| ()),
+            |whole| whole.record.is_failure(),
+            |whole| {
+                let task = tasks.next().expect("each record has a task");
+                let record = RunRecord::from(whole);
+                if record.is_failure() {
+                    failure = Some((task, record));
+                } else {
+                    self.count(task, &record);
+                }
+            },
+        );
+        if let Err(error) = ended {
+            self.end = End::Refused;
+            return Err(error);
+        }
+        let Some((task, record)) = failure else { return Ok(None) };
+        self.end = End::Failures;
+        // This may repeat the run, which must wait until the workers have ended.
         self.add(task, &record);
         Ok(Some(record))
     }
@@ -262,10 +286,10 @@ impl<'a> Sweep<'a> {
             known.runs += 1;
             known.first = Some(known.first.map_or(record.seed(), |first| first.min(record.seed())));
         }
-        if let Some(why) = &record.undecided
-            && totals.first_undecided.as_ref().is_none_or(|(first, _)| record.seed() < *first)
-        {
-            totals.first_undecided = Some((record.seed(), why.clone()));
+        if record.bad_input {
+            totals.add_bad_input(record);
+        } else if record.is_inconclusive() {
+            totals.add_undecided(record);
         }
         if record.is_pass() {
             let shared = totals.warnings.get_or_insert_with(|| record.warnings.clone());
@@ -284,6 +308,7 @@ impl<'a> Sweep<'a> {
             let details = totals.details.entry(signature.clone()).or_default();
             if totals.tally.findings[signature].first == record.seed() {
                 details.evidence.clone_from(&record.evidence);
+                details.violation = record.violation().cloned();
             }
         }
     }
@@ -345,6 +370,25 @@ impl<'a> Sweep<'a> {
 }
 
 impl ScenarioTotals<'_> {
+    fn add_bad_input(&mut self, record: &RunRecord) {
+        let runs = self.bad_input.as_ref().map_or(0, |earlier| earlier.runs) + 1;
+        let own =
+            BadInputRuns { runs, first: record.seed(), why: record.undecided.clone().unwrap_or_default() };
+        self.bad_input = Some(match self.bad_input.take() {
+            Some(earlier) if earlier.first <= own.first => BadInputRuns { runs, ..earlier },
+            _ => own,
+        });
+    }
+
+    fn add_undecided(&mut self, record: &RunRecord) {
+        self.undecided.add_inconclusive(1, &[record.seed()]);
+        if let Some(why) = &record.undecided
+            && self.first_undecided.as_ref().is_none_or(|(first, _)| record.seed() < *first)
+        {
+            self.first_undecided = Some((record.seed(), why.clone()));
+        }
+    }
+
     /// The tally on which the sweep's conclusion rests. If no run got an answer, a run that invoked operations proves
     /// nothing by passing, and counts as inconclusive. A run that invoked none stays ok.
     pub fn verdicts(&self) -> Tally {
@@ -364,7 +408,7 @@ impl ScenarioTotals<'_> {
 
     /// Whether no run got an answer, and some run was inconclusive or passed with operations.
     pub(super) fn is_unanswered(&self) -> bool {
-        let doubtful_runs = self.busy_passes.inconclusive + self.tally.inconclusive;
+        let doubtful_runs = self.busy_passes.inconclusive + self.undecided.inconclusive;
         self.scenario.has_clients() && doubtful_runs > 0 && self.tally.is_silent()
     }
 

@@ -1,7 +1,6 @@
 //! The runs of a sweep: each scenario with each seed.
 
-use std::ops::Range;
-use std::sync::Mutex;
+use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
 use contract::{Bug, Seed};
@@ -9,8 +8,9 @@ use run::limit::Exceeded;
 use sim::code::FunctionCoverage;
 
 use super::RunRecord;
+use super::record::WholeRecord;
+use crate::batch::{RunLimits, Runner, Workers};
 use crate::scenario::{Scenario, ScenarioError, Seeds};
-use crate::shrink::Workers;
 use crate::spec::RunSpec;
 
 /// The description of a sweep.
@@ -100,19 +100,41 @@ impl Work {
         on_failure: impl Fn(Task, RunRecord) + Sync,
         take: impl Fn(Task, Result<RunRecord, ScenarioError>) -> bool + Sync,
     ) {
-        let queue = Mutex::new(Some(tasks));
-        let queue = || queue.lock().expect("no worker should panic while holding the task queue's lock");
-        let next = || queue().as_mut()?.next();
-        // `workers.until` needs a job count, but the number of tasks can be unknown. So give each worker one long job
-        // that pulls tasks from the shared queue until it is empty.
-        workers.until(usize::MAX, &|_| {
-            while let Some(task) = next() {
-                if take(task, RunRecord::run(self, task, &limits, &on_failure)) {
-                    *queue() = None;
-                }
+        self.run_on(&Runner::new(workers).with_limits(&limits), tasks, on_failure, take);
+    }
+
+    /// Like [`run_with_provisional_records`](Self::run_with_provisional_records), with the workers and the limits of
+    /// `runner`. Returns whether an interruption has left a task without its record.
+    pub fn run_on(
+        &self,
+        runner: &Runner<'_>,
+        tasks: impl Iterator<Item = Task> + Send,
+        on_failure: impl Fn(Task, RunRecord) + Sync,
+        take: impl Fn(Task, Result<RunRecord, ScenarioError>) -> bool + Sync,
+    ) -> bool {
+        runner.as_completed(
+            tasks,
+            |task, limits| self.perform(*task, limits, &on_failure),
+            |_, task, result| {
+                let is_last = take(task, result.map(RunRecord::from));
+                if is_last { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+            },
+        )
+    }
+
+    pub(super) fn perform(
+        &self,
+        task: Task,
+        limits: &RunLimits<'_>,
+        on_failure: impl Fn(Task, RunRecord),
+    ) -> Result<WholeRecord, ScenarioError> {
+        let unless_interrupted = |task, record| {
+            // The signal may have caused the failure.
+            if !limits.is_interrupted() {
+                on_failure(task, record);
             }
-            true
-        });
+        };
+        RunRecord::run(self, task, || limits.watch(), unless_interrupted).map(WholeRecord::from)
     }
 
     /// Draws the plan of a run that has a record.

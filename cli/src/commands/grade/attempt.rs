@@ -1,24 +1,21 @@
 //! Runs the seeds of one test, and saves its first failure.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::path::PathBuf;
-use std::sync::Mutex;
-use std::sync::atomic::Ordering;
-use std::time::Duration;
 
-use testbed::report::FindingKind;
+use testbed::batch::RunLimits;
+use testbed::report::{Ending, FindingKind};
 use testbed::scenario::{Scenario, Seeds};
 use testbed::show::{self, run_chapter};
-use testbed::shrink::{Effort, Workers, shrink_spec};
+use testbed::shrink::{Effort, shrink_on};
 use testbed::timeline::Keep;
 use testbed::view::page;
-use testbed::{Bug, RunContext, RunSpec, Seed, Verdict};
+use testbed::{Bug, RunContext, RunResult, RunSpec, Seed};
 
 use super::GradeArgs;
 use crate::args::LimitArgs;
 use crate::commands::{record, replay_line};
-use crate::interrupt::{self, stop_on_interrupt};
+use crate::interrupt;
 use crate::labs::LabTest;
 use crate::limits::{Limits, cpu_watch};
 use crate::problem::Problem;
@@ -43,8 +40,9 @@ pub(super) enum TestOutcome {
 
 pub(super) struct TestFailure {
     pub(super) seed: Seed,
-    /// A violation, or the reason why the run shows nothing. Neither earns the mark.
-    pub(super) verdict: Verdict,
+    /// A violation, or the reason why the run shows nothing. Neither earns the mark. Bad input is such a
+    /// reason here, because it comes from the solution.
+    pub(super) ending: Ending,
     pub(super) scenario: PathBuf,
     /// `None` if the run did not finish, because it would not finish a second time either.
     pub(super) saved: Option<SavedFailure>,
@@ -58,8 +56,8 @@ pub(super) struct SavedFailure {
 
 /// A run that did not pass.
 struct FailedRun {
-    spec: RunSpec,
-    verdict: Verdict,
+    seed: Seed,
+    ending: Ending,
     extent: RunExtent,
 }
 
@@ -102,23 +100,23 @@ impl<'a> Grader<'a> {
         }
     }
 
-    /// The failure of the lowest seed. Runs start in order, so the number of threads does not change it.
+    /// The failure of the lowest seed.
     fn first_failure(&self, scenario: &Scenario, seeds: &Seeds) -> Result<Option<FailedRun>, Problem> {
-        let failures = Mutex::new(BTreeMap::new());
-        let stop = stop_on_interrupt();
-        let bug = self.bug;
-        let limits = self.limits;
-        let cpu_time = self.args.timeout;
-        self.pool.until(usize::try_from(seeds.len()).unwrap_or(usize::MAX), &|index| {
-            let failure = scenario
-                .spec(seeds.get(index as u64), bug)
-                .map(|spec| run(spec, limits, cpu_time))
-                .transpose();
-            let is_last = failure.is_some() || stop.load(Ordering::Relaxed);
-            failures.lock().expect("no run panics with the lock").extend(failure.map(|it| (index, it)));
-            is_last
+        let (bug, limits, cpu_time) = (self.bug, self.limits, self.args.timeout);
+        let runner = interrupt::runner(&self.pool).with_limits(move || {
+            let mut memory = limits.watch();
+            let mut time = cpu_watch(cpu_time);
+            move || memory().or_else(&mut time)
         });
-        Ok(failures.into_inner().expect("no run panics with the lock").into_values().next().transpose()?)
+        let mut failure = None;
+        // A cancelled run is no failure. It is no pass either, because an interrupted test gets no result.
+        runner.in_order(
+            seeds.iter(),
+            |seed, limits| scenario.spec(*seed, bug).map(|spec| run(&spec, limits)),
+            Option::is_some,
+            |run| failure = run,
+        )?;
+        Ok(failure)
     }
 
     fn save(&self, test: &LabTest, scenario: &Scenario, run: FailedRun) -> Result<TestFailure, Problem> {
@@ -128,52 +126,44 @@ impl<'a> Grader<'a> {
                 fs::create_dir_all(&self.args.out).and_then(|()| interrupt::defer(|| fs::write(&path, text)));
             written.map_err(|error| Problem::Write(path.clone(), error)).map(|()| path)
         };
-        let (seed, file) = (run.spec.seed, write("toml", &scenario.source().text)?);
+        let (seed, file) = (run.seed, write("toml", &scenario.source().text)?);
         if run.extent == RunExtent::Unfinished {
-            return Ok(TestFailure { seed, verdict: run.verdict, scenario: file, saved: None });
+            return Ok(TestFailure { seed, ending: run.ending, scenario: file, saved: None });
         }
-        let (spec, replay) = (self.shrunk(test, run), file_of(self.args, test, "json"));
+        let spec = self.shrunk(test, scenario.spec(seed, self.bug)?, &run);
+        let replay = file_of(self.args, test, "json");
         record(scenario.source().clone(), spec.clone()).save(&replay)?;
         let (has_commands, (run, timeline)) =
             (scenario.commands().is_some(), show::record(&spec, Keep::default(), None));
         let chapter = run_chapter(&spec, &run.report, replay_line(&replay, has_commands));
         let report = write("html", &page::html(&[chapter.pack(Some(timeline), 1)]))?;
         let saved = Some(SavedFailure { replay, report, has_commands });
-        Ok(TestFailure { seed, verdict: run.report.verdict, scenario: file, saved })
+        Ok(TestFailure { seed, ending: run.ending, scenario: file, saved })
     }
 
-    fn shrunk(&self, test: &LabTest, FailedRun { spec, verdict, extent }: FailedRun) -> RunSpec {
+    fn shrunk(&self, test: &LabTest, spec: RunSpec, run: &FailedRun) -> RunSpec {
         // An expectation is about the whole scenario. Without its faults or its load, any solution would fail it.
-        let is_shrinkable =
-            matches!(&verdict, Verdict::Violation(finding) if finding.kind() != FindingKind::Expectation);
-        if !is_shrinkable || extent == RunExtent::Small || self.args.shrink == 0 {
+        let is_shrinkable = run.ending.violation().is_some_and(|it| it.kind != FindingKind::Expectation);
+        if !is_shrinkable || run.extent == RunExtent::Small || self.args.shrink == 0 {
             return spec;
         }
-        let (mut line, stop) = (ProgressLine::new(self.term), stop_on_interrupt());
+        let mut line = ProgressLine::new(self.term);
         let effort = Effort { runs: self.args.shrink, ..Effort::default() };
-        let shrunk = shrink_spec(&spec, effort, &self.pool, |progress| {
-            line.show(format!("shrinking the failure of {}: run {}", test.title(), progress.runs));
-            !stop.load(Ordering::Relaxed)
+        let shrunk = shrink_on(&interrupt::runner(&self.pool), &spec, &[], effort, |best| {
+            line.show(format!("shrinking the failure of {}: run {}", test.title(), best.runs));
+            true
         });
         shrunk.map_or(spec, |shrunk| shrunk.spec)
     }
 }
 
-fn run(spec: RunSpec, limits: Limits, cpu_time: Duration) -> Option<FailedRun> {
-    let mut memory = limits.watch();
-    let mut time = cpu_watch(cpu_time);
-    let mut exceeded = || interrupt::cancellation().or_else(&mut memory).or_else(&mut time);
-    let ended = testbed::run_spec_within(&spec, RunContext::default(), &mut exceeded);
-    // A cancelled run is no failure. It is no pass either, because an interrupted test gets no result.
-    if interrupt::is_requested() {
-        return None;
-    }
-    let (verdict, extent) = match ended.and_then(testbed::RunResult::finished) {
-        Ok(testbed::RunResult { report, .. }) => {
+fn run(spec: &RunSpec, limits: &RunLimits<'_>) -> Option<FailedRun> {
+    let (ending, extent) = match limits.run(spec, RunContext::default()).and_then(RunResult::finished) {
+        Ok(RunResult { ending, report, .. }) => {
             let is_small = report.fired.is_empty() && report.operations.invoked <= SMALL_OPERATIONS;
-            (report.verdict, if is_small { RunExtent::Small } else { RunExtent::Large })
+            (ending, if is_small { RunExtent::Small } else { RunExtent::Large })
         }
-        Err(unfinished) => (Verdict::Inconclusive { what: unfinished.to_string() }, RunExtent::Unfinished),
+        Err(unfinished) => (Ending::Limit(unfinished), RunExtent::Unfinished),
     };
-    (verdict != Verdict::Ok).then_some(FailedRun { spec, verdict, extent })
+    (ending != Ending::Passed).then_some(FailedRun { seed: spec.seed, ending, extent })
 }

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use testbed::Verdict;
+use testbed::report::Ending;
 use testbed::view::wording::plain;
 
 use super::GradeArgs;
@@ -35,8 +36,16 @@ impl TestOutcome {
 }
 
 impl TestFailure {
+    fn verdict(&self) -> Verdict {
+        match &self.ending {
+            // A student also needs to know how far the run had come.
+            Ending::Limit(unfinished) => Verdict::Inconclusive { what: unfinished.to_string() },
+            ending => ending.clone().into(),
+        }
+    }
+
     fn message(&self) -> String {
-        match &self.verdict {
+        match &self.verdict() {
             Verdict::Violation(finding) => plain(&one_line(&finding.message)),
             Verdict::Inconclusive { what } => plain(&one_line(what)),
             // A program that draws from `RDRAND`, or a file that changes meanwhile, can do this.
@@ -45,7 +54,7 @@ impl TestFailure {
     }
 
     fn evidence(&self) -> &[String] {
-        if let Verdict::Violation(finding) = &self.verdict { &finding.evidence } else { &[] }
+        self.ending.violation().map_or(&[], |violation| &violation.evidence)
     }
 
     fn hint<'a>(&self, test: &'a LabTest) -> &'a str {
@@ -132,10 +141,10 @@ fn document(TestResult { test, outcome }: &TestResult) -> Value {
     match outcome {
         TestOutcome::Passed => {}
         TestOutcome::Skipped(reason) => document["reason"] = json!(reason),
-        TestOutcome::Failed(failure @ TestFailure { seed, verdict, scenario, saved }) => {
+        TestOutcome::Failed(failure @ TestFailure { seed, scenario, saved, .. }) => {
             let path = |path: &Path| path.display().to_string();
             document["failure"] = json!({
-                "hint": failure.hint(test), "seed": seed, "verdict": verdict, "scenario": path(scenario),
+                "hint": failure.hint(test), "seed": seed, "verdict": failure.verdict(), "scenario": path(scenario),
                 "replay": saved.as_ref().map(|it| path(&it.replay)), "report": saved.as_ref().map(|it| path(&it.report)),
             });
         }

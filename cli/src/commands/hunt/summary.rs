@@ -5,13 +5,15 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testbed::Digest;
 use testbed::hunt::Hunt;
+use testbed::report::Finding;
 use testbed::sweep::{End, summary_evidence};
 use testbed::view::wording::plain;
 
-use super::{HuntArgs, HuntFinding, HuntResults};
+use super::{BadTrial, HuntArgs, HuntFinding, HuntResults};
 use crate::commands::replay_line;
 use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
+use crate::problem::Problem;
 use crate::properties;
 use crate::show::bug_not_reached;
 use crate::term::{Style, Terminal};
@@ -34,6 +36,7 @@ pub(super) fn show(
             "end": end, "seconds": took.as_secs_f64(), "findings": Vec::from_iter(results.found.iter().map(document)),
             "unusual": Vec::from_iter(results.shifts.iter().map(|(_, shift)| shift)),
             "inconclusive": results.inconclusive.as_ref().map_or(0, |(runs, _)| *runs),
+            "bad_input": results.bad_input,
             "known_findings": Vec::from_iter(hunts.iter().flat_map(known_documents)),
             "properties": Vec::from_iter(hunts.iter().filter_map(properties_document)),
             "deterministic": results.difference.is_none(),
@@ -86,7 +89,8 @@ pub(super) fn show(
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
         lines.push(wrapped("    ", &shift.to_string()));
     }
-    for HuntFinding { scenario, finding, run, kept, has_commands, .. } in &results.found {
+    for HuntFinding { scenario, violation, run, kept, has_commands, .. } in &results.found {
+        let finding = &Finding::from(violation.clone());
         let of = of(scenario);
         let what = one_line(&format!("{}{of} in run {}", finding.signature, count(*run)));
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
@@ -107,6 +111,10 @@ pub(super) fn show(
         lines.push(format!("{why}; {how}"));
     }
     term.write(out, &(lines.join("\n") + "\n"));
+    if let Some(BadTrial { scenario, run, why }) = &results.bad_input {
+        Problem::bad_input(format_args!("run {} of {scenario}", count(*run)), why).show(term);
+        return Exit::BadInput;
+    }
     match end {
         End::Interrupted => Exit::Interrupted,
         _ if results.difference.is_some() => Exit::Diverged,
@@ -130,9 +138,9 @@ fn known_documents(hunt: &Hunt<'_>) -> Vec<Value> {
         .collect()
 }
 
-fn document(HuntFinding { scenario, finding, run, seed, branches, kept, .. }: &HuntFinding) -> Value {
+fn document(HuntFinding { scenario, violation, run, seed, branches, kept, .. }: &HuntFinding) -> Value {
     json!({
-        "scenario": scenario, "finding": finding, "run": run, "seed": seed, "branches": branches,
+        "scenario": scenario, "finding": Finding::from(violation.clone()), "run": run, "seed": seed, "branches": branches,
         "replay": kept.first().map(|path| path.to_string_lossy()), "not_saved": kept.lost,
     })
 }

@@ -12,10 +12,10 @@ mod store;
 
 use std::path::Path;
 
-use testbed::report::FindingKind;
+use testbed::report::{Ending, FindingKind};
 use testbed::scenario::{Scenario, Seeds};
 use testbed::show::run_chapter;
-use testbed::{RunContext, Seed, Verdict};
+use testbed::{RunContext, Seed};
 
 use self::args::{MaelstromCommand, TestArgs};
 use self::settings::Settings;
@@ -93,7 +93,8 @@ fn sweep_seeds(
     let mut all = SweepArgs { out: Some(store.folder.clone()), ..SweepArgs::default() };
     (all.work.scenarios, all.work.seeds, all.work.changes) = (vec![store.scenario()], Some(seeds), changes);
     (all.work.limits, all.work.no_config, all.output.page) = (args.limits, true, args.page);
-    sweep::run(all, term)
+    // Maelstrom has the code 2 for a test that cannot be judged. Its code for bad input is about arguments.
+    sweep::run(all, term).map(|exit| if exit == Exit::BadInput { Exit::Inconclusive } else { exit })
 }
 
 fn test_seed(
@@ -123,7 +124,7 @@ fn test_seed(
     let chapter =
         run_chapter(&spec, &run.report, reproduce(scenario.source(), changes, seed)).pack(timeline, 1);
     [&args.page, &view.page].into_iter().try_for_each(|page| page.write(term, || vec![chapter.clone()]))?;
-    let (exit, text) = conclusion(&run.report.verdict, &shrink_line(&store.scenario(), seed, changes));
+    let (exit, text) = conclusion(&run.ending, &shrink_line(&store.scenario(), seed, changes));
     term.write(OutputStream::Stdout, &text);
     Ok(exit)
 }
@@ -140,16 +141,15 @@ fn shrink_line(scenario: &Path, seed: Seed, changes: &ScenarioChanges) -> String
 }
 
 /// The last line has Maelstrom's words, because scripts look for them.
-fn conclusion(verdict: &Verdict, shrink: &str) -> (Exit, String) {
-    match verdict {
-        Verdict::Ok => (Exit::Holds, "\nEverything looks good!\n".to_owned()),
-        Verdict::Inconclusive { .. } => {
-            (Exit::Inconclusive, "\nErrors occurred during analysis, but no anomalies found.\n".to_owned())
-        }
-        Verdict::Violation(finding) => {
-            let has_crashed = matches!(finding.kind(), FindingKind::NodeStopped | FindingKind::Protocol);
+fn conclusion(ending: &Ending, shrink: &str) -> (Exit, String) {
+    match ending {
+        Ending::Passed => (Exit::Holds, "\nEverything looks good!\n".to_owned()),
+        Ending::Violation(violation) => {
+            let has_crashed = matches!(violation.kind, FindingKind::NodeStopped | FindingKind::Protocol);
             let exit = if has_crashed { Exit::NodeCrashed } else { Exit::Violation };
             (exit, format!("shrink it   {shrink}\n\nAnalysis invalid!\n"))
         }
+        // Bad input too gets Maelstrom's code 2.
+        _ => (Exit::Inconclusive, "\nErrors occurred during analysis, but no anomalies found.\n".to_owned()),
     }
 }

@@ -75,6 +75,7 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         "scenario": totals.scenario.name(),
         "tally": totals.verdicts(),
         "known_findings": Vec::from_iter(known),
+        "bad_input": totals.bad_input,
         "not_finished": Vec::from_iter(unfinished),
         "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
         "unusual": Vec::from_iter(totals.shifts()),

@@ -30,11 +30,11 @@ impl SweepCaveat<'_> {
     }
 }
 
-/// All notes, the highest exit code first.
+/// All notes: bad input first, and then the highest exit code.
 pub(super) fn all<'a>(sweep: &Sweep<'a>) -> Vec<SweepCaveat<'a>> {
     let mut notes = of_sweep(sweep);
     notes.extend(sweep.scenarios.iter().flat_map(|totals| of_scenario(sweep, totals)));
-    notes.sort_by_key(|note| std::cmp::Reverse(note.exit as u8));
+    notes.sort_by_key(|note| std::cmp::Reverse((note.exit == Exit::BadInput, note.exit as u8)));
     notes
 }
 
@@ -57,6 +57,10 @@ fn note<'a>(totals: Option<&ScenarioTotals<'a>>, caveat: &Caveat) -> SweepCaveat
     let (label, text) = match caveat {
         Caveat::SeedsMissing => ("incomplete", "some seeds have not run".to_owned()),
         Caveat::InvalidScenario => ("incomplete", "a scenario is invalid for one of the seeds".to_owned()),
+        Caveat::BadInput(bad) => (
+            "bad input",
+            format!("{}, the first with seed {}: {}", counted(bad.runs, "run"), bad.first, bad.why),
+        ),
         Caveat::NoRun => ("inconclusive", "no seed has run".to_owned()),
         Caveat::BugNotReached(bug) => ("inconclusive", bug_not_reached(*bug)),
         Caveat::NoOperationAnswered => ("inconclusive", "no operation was answered in any seed".to_owned()),
@@ -109,7 +113,7 @@ impl From<Conclusion> for Exit {
             Conclusion::Violation => Self::Violation,
             Conclusion::NotDeterministic => Self::Diverged,
             Conclusion::Incomplete => Self::Interrupted,
-            Conclusion::InvalidScenario => Self::BadInput,
+            Conclusion::InvalidScenario | Conclusion::BadInput => Self::BadInput,
             _ => Self::Inconclusive,
         }
     }

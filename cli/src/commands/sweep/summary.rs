@@ -236,6 +236,10 @@ pub(super) fn verdicts(sweep: &Sweep<'_>, scenarios: &[ScenarioTotals<'_>]) -> S
     if unfinished > 0 {
         text += &format!(", {} not finished", count(unfinished));
     }
+    let bad: u64 = scenarios.iter().flat_map(|totals| &totals.bad_input).map(|bad| bad.runs).sum();
+    if bad > 0 {
+        text += &format!("; bad input in {}", counted(bad, "run"));
+    }
     if unstable > 0 {
         text += &format!("; {} not deterministic", count(unstable));
     }

@@ -1,13 +1,13 @@
 //! Runs tasks on several threads, and passes their run records to the calling thread.
 
 use std::collections::BTreeMap;
+use std::iter;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{self, RecvTimeoutError, Sender, SyncSender};
+use std::sync::mpsc::{self, Sender, SyncSender};
 use std::time::Duration;
-use std::{iter, panic, thread};
 
-use testbed::Exceeded;
+use testbed::batch::Runner;
 use testbed::scenario::ScenarioError;
 use testbed::sweep::{End, RunRecord, Task, Work};
 
@@ -17,10 +17,6 @@ use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::thread_pool::{ThreadPool, threads};
 
-/// The longest pause between two calls of `take`.
-const TICK: Duration = Duration::from_millis(100);
-/// Workers wait while this many run records are queued, so a slow disk cannot fill the memory.
-const QUEUED_MAX: usize = 1024;
 /// Short runs may finish within this time of a signal, so that the seeds that are done have no gaps.
 const GRACE: Duration = Duration::from_millis(500);
 
@@ -29,7 +25,6 @@ enum Message {
     Provisional(Task, RunRecord),
     /// The worker waits until the receipt, if any, is dropped.
     Done(Task, Result<RunRecord, ScenarioError>, Option<Sender<()>>),
-    Cancelled,
 }
 
 /// Calls `take` with each task and its run record, and with `None` at the start and when idle.
@@ -54,63 +49,49 @@ pub(crate) fn run(
         _ => ended = taken,
     };
     note(take(None));
-    let (sender, messages) = mpsc::sync_channel(QUEUED_MAX);
     let work = work.clone();
     let stop = Arc::clone(&stop);
-    #[expect(clippy::disallowed_methods, reason = "a scope would wait for a run that cannot poll")]
-    let pool = thread::spawn(move || {
+    let run_all = move |sender: &SyncSender<Message>| {
         let is_stopped = || stop.load(Ordering::Relaxed) || interrupt::is_requested();
         let until_stop = iter::from_fn(|| if is_stopped() { None } else { tasks.next() });
-        run_tasks(&work, until_stop, &ThreadPool::of(jobs), limits, &sender);
-        tasks
-    });
-    let mut provisional = BTreeMap::new();
-    let mut has_cancelled = false;
-    let is_done = loop {
-        match messages.recv_timeout(TICK) {
-            Ok(Message::Provisional(task, record)) => drop(provisional.insert(task, record)),
-            Ok(Message::Done(task, Ok(record), _receipt)) => {
-                provisional.remove(&task);
-                note(take(Some((task, record))));
-            }
-            Ok(Message::Done(_, Err(error), _)) => note(Err(error.into())),
-            Ok(Message::Cancelled) => has_cancelled = true,
-            Err(RecvTimeoutError::Timeout) if interrupt::is_older_than(interrupt::PATIENCE) => break false,
-            Err(RecvTimeoutError::Timeout) => note(take(None)),
-            Err(RecvTimeoutError::Disconnected) => {
-                let mut rest = pool.join().unwrap_or_else(|payload| panic::resume_unwind(payload));
-                break rest.next().is_none() && !has_cancelled;
-            }
-        }
+        let has_cancelled = run_tasks(&work, until_stop, &ThreadPool::of(jobs), limits, sender);
+        !has_cancelled && tasks.next().is_none()
     };
+    let mut provisional = BTreeMap::new();
+    let is_done = interrupt::follow(interrupt::PATIENCE, run_all, |message| match message {
+        Some(Message::Provisional(task, record)) => drop(provisional.insert(task, record)),
+        Some(Message::Done(task, Ok(record), _receipt)) => {
+            provisional.remove(&task);
+            note(take(Some((task, record))));
+        }
+        Some(Message::Done(_, Err(error), _)) => note(Err(error.into())),
+        None => note(take(None)),
+    });
     for failure in provisional {
         note(take(Some(failure)));
     }
-    Ok(ended?.unwrap_or(if is_done { End::Done } else { End::Interrupted }))
+    Ok(ended?.unwrap_or(if is_done == Some(true) { End::Done } else { End::Interrupted }))
 }
 
+/// Returns whether a signal has cancelled a run.
 fn run_tasks(
     work: &Work,
     tasks: impl Iterator<Item = Task> + Send,
     pool: &ThreadPool,
     limits: Limits,
     sender: &SyncSender<Message>,
-) {
+) -> bool {
     // A scheduler may signal every process of its job. So a run with processes proves nothing if it ends later.
     let has_processes = !work.isolation.is_empty() || work.scenarios.iter().any(|it| it.commands().is_some());
     let is_cancelled = || interrupt::is_older_than(if has_processes { Duration::ZERO } else { GRACE });
-    let watch = || {
-        let mut exceeded = limits.watch();
-        move || if is_cancelled() { Some(Exceeded::Cancelled) } else { exceeded() }
-    };
-    let send = |message| sender.send(if is_cancelled() { Message::Cancelled } else { message }).is_ok();
-    let on_failure = |task, record| _ = send(Message::Provisional(task, record));
-    work.run_with_provisional_records(tasks, pool, watch, on_failure, |task, result| {
+    let runner = Runner::new(pool).with_limits(move || limits.watch()).with_interruption(is_cancelled);
+    let on_failure = |task, record| _ = sender.send(Message::Provisional(task, record));
+    work.run_on(&runner, tasks, on_failure, |task, result| {
         // A failure may end the sweep, but its replay takes as long as several runs. So its worker waits.
-        let is_failure = result.as_ref().is_ok_and(|record| record.finding().is_some());
+        let is_failure = result.as_ref().is_ok_and(|record| record.violation().is_some());
         let (receipt, taken) = is_failure.then(mpsc::channel).unzip();
-        let is_over = !send(Message::Done(task, result, receipt));
+        let is_over = sender.send(Message::Done(task, result, receipt)).is_err();
         let _ = taken.map(|taken| taken.recv());
         is_over
-    });
+    })
 }

@@ -1,4 +1,4 @@
-//! Executes the runs of a search on one or more threads.
+//! The threads on which a [`Runner`](super::Runner) works.
 
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 

@@ -1,0 +1,83 @@
+//! The facts that shrinking reads of a failing run.
+
+use std::collections::BTreeSet;
+use std::path::PathBuf;
+
+use contract::{ClientId, EventKind, NodeId, Outcome, Time};
+use run::{RunResult, RunSpec};
+use sim::code::{BusyLoop, CodePlace};
+
+use super::weight::weight;
+use crate::report::{Ending, Fired, Report, ThreadStall, Violation};
+use crate::scenario::KnownFinding;
+
+/// A run with a violation.
+#[derive(Debug)]
+pub(super) struct FailureSummary {
+    pub(super) violation: Violation,
+    pub(super) report: Report,
+    /// Its faults and its end, in the time of the spec.
+    pub(super) fired: Vec<Fired>,
+    pub(super) end: Time,
+    /// When its violation showed, and when an operation first succeeded.
+    pub(super) shown_at: Time,
+    pub(super) serves_from: Time,
+    pub(super) invoked: Vec<(ClientId, u64)>,
+    pub(super) witnesses: BTreeSet<(ClientId, u64)>,
+    pub(super) stalls: Vec<Stall>,
+    /// See [`RunResult::load_start`].
+    pub(super) load_start: Time,
+    pub(super) busy_loops: Vec<BusyLoop>,
+    /// `None` if it has no commands.
+    pub(super) host_paths: Option<BTreeSet<PathBuf>>,
+    pub(super) weight: u64,
+    /// The name of the known finding that it shows.
+    known: Option<String>,
+}
+
+/// A [`ThreadStall`] as plain data.
+#[derive(Clone, Debug)]
+pub(super) struct Stall {
+    pub(super) node: NodeId,
+    pub(super) place: CodePlace,
+    pub(super) armed_at: Time,
+    pub(super) began: Time,
+    pub(super) until: Time,
+}
+
+impl From<ThreadStall> for Stall {
+    fn from(ThreadStall { node, place, armed_at, began, until, .. }: ThreadStall) -> Self {
+        Self { node, place, armed_at, began, until }
+    }
+}
+
+impl FailureSummary {
+    /// Sums up and weighs the run of a spec. The error is the ending of a run without a violation.
+    pub(super) fn of(spec: &RunSpec, run: RunResult, known: &[KnownFinding]) -> Result<Self, Ending> {
+        let Some(violation) = run.ending.violation().cloned() else { return Err(run.ending) };
+        let end = run.spec_time(run.report.simulated);
+        let answer =
+            run.history.events().iter().find(|it| matches!(it.kind, EventKind::Return(Outcome::Ok(_))));
+        let guests = run.guests.as_ref();
+        Ok(Self {
+            violation,
+            fired: run.fired_in_spec_time(),
+            end,
+            shown_at: run.violated_at.map_or(end, |at| run.spec_time(at)),
+            serves_from: answer.map_or(Time::ZERO, |answer| run.spec_time(answer.time)),
+            stalls: guests.iter().flat_map(|guests| &guests.stalls).cloned().map(Stall::from).collect(),
+            busy_loops: guests.map(|guests| guests.busy_loops.clone()).unwrap_or_default(),
+            host_paths: guests.map(|guests| guests.host_paths.clone()),
+            weight: weight(spec, &run.report, run.invoked.len()),
+            known: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
+            load_start: run.load_start,
+            witnesses: run.witnesses,
+            invoked: run.invoked,
+            report: run.report,
+        })
+    }
+
+    pub(super) fn fails_as(&self, other: &Self) -> bool {
+        self.violation.signature == other.violation.signature && self.known == other.known
+    }
+}
