@@ -6,7 +6,7 @@ use checker::Violation;
 use checker::isolation::{Anomaly, AnomalyKind};
 use contract::{Bytes, NodeId, OpId, Time};
 
-use crate::{Event, FindingKind, Timeline, What};
+use crate::{Event, FindingKind, Sentence, Timeline, What};
 
 /// A failure. Operations are identified by their indices in the timeline.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,6 +20,8 @@ pub struct Blame {
     pub law: String,
     /// The failure in one sentence.
     pub message: String,
+    /// The parts of the message.
+    pub(crate) statement: Sentence,
     /// The operation that cannot be linearized, or the transactions of an anomaly. Each has its display name.
     pub culprits: Vec<(usize, String)>,
     /// If the culprits form a cycle: why each comes before the next.
@@ -82,6 +84,18 @@ impl Blame {
     /// The blame for a broken invariant that involves no operation.
     pub fn of_law(law: &str, message: &str) -> Self {
         Self { law: law.to_owned(), message: message.to_owned(), ..Self::default() }
+    }
+
+    /// Replaces the message.
+    #[must_use]
+    pub fn stating(self, statement: Sentence) -> Self {
+        Self { message: statement.to_string(), statement, ..self }
+    }
+
+    /// The message with its machines, times and quotations. It is plain words if only [`message`](Self::message) was set.
+    pub fn statement(&self) -> Sentence {
+        let is_current = self.statement.to_string() == self.message;
+        if is_current { self.statement.clone() } else { self.message.as_str().into() }
     }
 
     /// Adds nodes to those that it accuses.

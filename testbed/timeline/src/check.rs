@@ -1,7 +1,10 @@
 //! The kinds of findings, and the table of the checks' released names.
 
+use serde::{Deserialize, Serialize};
+
 /// The kind of a failed check. Code that treats findings differently decides by this, never by their text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum FindingKind {
     /// The history, an answer or the nodes' states are wrong. A check that the table lacks has this kind.
@@ -135,6 +138,14 @@ impl FindingKind {
 /// States what the failure of a check means, if the check has such a sentence.
 pub fn headline_of(check: &str) -> Option<&'static str> {
     row(check)?.1
+}
+
+/// The failure of a check as a statement for people, such as `Not linearizable`.
+pub fn failure_headline(check: &str) -> String {
+    match expectation_of(check) {
+        Some(name) => format!("Expectation not met: {name}"),
+        None => headline_of(check).map_or_else(|| format!("Violation of {check}"), str::to_owned),
+    }
 }
 
 /// The name of the scenario's expectation that a check or a signature stands for: `elected` for `expect/elected`.

@@ -4,6 +4,8 @@
 //! [`Stage`]. [`Timeline::of_history`] converts an imported history.
 //!
 //! Recording does not affect a run. It also formats little: a [`Text`] holds the message itself.
+//!
+//! A [`Sentence`] states a fact of a run, and keeps its machines, times and quotations as data.
 
 mod blame;
 mod check;
@@ -15,6 +17,7 @@ mod names;
 mod note;
 mod replicas;
 mod scene;
+pub mod sentence;
 mod stage;
 pub mod transaction;
 
@@ -27,7 +30,7 @@ use std::rc::Rc;
 use contract::{Address, ClientId, GroupId, NodeId, Time};
 
 pub use crate::blame::Blame;
-pub use crate::check::{FindingKind, expectation_of, headline_of};
+pub use crate::check::{FindingKind, expectation_of, failure_headline, headline_of};
 pub use crate::event::{Band, Event, Operation, Outcome, Text, What};
 pub use crate::guests::{Clue, FileAction, FileUse, GuestMessage, GuestRecord};
 pub use crate::holding::{Holding, Lasting, Terms};
@@ -35,6 +38,7 @@ pub use crate::names::NodeNames;
 pub use crate::note::{Content, Detail, FileChange, Layout, Note};
 use crate::replicas::ReplicaTracker;
 pub use crate::scene::Scene;
+pub use crate::sentence::Sentence;
 pub use crate::stage::Stage;
 
 /// The initial capacity of a timeline, in events.
@@ -234,6 +238,11 @@ impl Timeline {
     /// How many replica groups there are.
     pub fn groups(&self) -> usize {
         self.replicas.len()
+    }
+
+    /// A sentence as the text of an event. Views show that text as it is.
+    pub fn text(&self, sentence: impl Into<Sentence>) -> Text {
+        Rc::new(sentence.into().for_people(&self.names))
     }
 
     /// A message in words, without its group if there is only one. The words are its alternate form, `{:#}`.

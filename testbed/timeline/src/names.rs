@@ -1,9 +1,10 @@
 //! The names by which people know the nodes.
 
 use contract::{Address, NodeId};
+use serde::{Deserialize, Serialize};
 
 /// The name of each node, such as `api-1`. By default nodes are `n1`, `n2` and so on.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeNames(Vec<String>);
 
 impl NodeNames {
@@ -41,6 +42,11 @@ impl NodeNames {
             reworded += &piece[word.len()..];
         }
         reworded
+    }
+
+    /// Whether a node has a name other than its number.
+    pub(crate) fn has(&self, node: NodeId) -> bool {
+        self.of(node) != node.to_string()
     }
 
     fn given(&self, number: u16) -> Option<&str> {

@@ -16,7 +16,7 @@ use timeline::Recorder;
 use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
-use crate::report::{Ending, Fired, GuestReport, NodeAnswers, Report, RunWarning};
+use crate::report::{Ending, Fact, Fired, GuestReport, NodeAnswers, Report, RunWarning};
 use crate::shell::Shell;
 use crate::watch::coverage::Coverage;
 
@@ -136,8 +136,13 @@ impl RunResult {
 
     /// Adds lines to the evidence of the run's violation, if it has one.
     pub fn add_evidence(&mut self, lines: Vec<String>) {
+        self.add_facts(lines);
+    }
+
+    /// Adds facts to the run's violation, if it has one.
+    pub fn add_facts(&mut self, facts: impl IntoIterator<Item = impl Into<Fact>>) {
         if let Ending::Violation(violation) = &mut self.ending {
-            violation.evidence.extend(lines);
+            violation.add_all(facts);
             self.report.verdict = self.ending.clone().into();
         }
     }

@@ -267,11 +267,9 @@ pub(crate) fn anomaly_finding(
     let sentences = anomaly.sentence.split("; ").map(str::to_owned);
     let (kind, among) = (anomaly.kind, anomaly.transactions.len());
     let message = format!("{kind} among {among} transactions, which {level} forbids");
-    Violation {
-        evidence: sentences.chain(anomaly.transactions.iter().copied().map(line)).collect(),
-        signature: format!("isolation/{kind}"),
-        ..Violation::new(&level.to_string(), message)
-    }
+    let mut violation = Violation::new(&level.to_string(), message);
+    violation.signature = format!("isolation/{kind}");
+    violation.with_facts(sentences.chain(anomaly.transactions.iter().copied().map(line)))
 }
 
 /// A transaction in one line.

@@ -1,98 +1,113 @@
 //! Faults in words. Their `Display` is the trace's text, which is exact and must not change.
 
-use std::fmt::Display;
 use std::time::Duration;
 
-use contract::Address;
+use contract::{Address, NodeId};
 use sim::{Blocking, Fault, Links};
+use timeline::{NodeNames, Sentence, sentence};
 
-/// Describes a fault for a person, with rounded numbers.
+/// A fault as a phrase. Its exact form is its `Display`. People read it with rounded numbers.
+pub fn fault_sentence(fault: &Fault) -> Sentence {
+    Sentence::restated(fault, plain(fault))
+}
+
+/// Describes a fault for a person, with the numbers of its nodes.
 pub(crate) fn describe_fault(fault: &Fault) -> String {
-    let messages = |ppm, on| format!("{} of messages on {}", percent(ppm), links(on));
+    plain(fault).for_people(&NodeNames::default())
+}
+
+fn plain(fault: &Fault) -> Sentence {
+    let messages = |ppm, on, fate: &str| {
+        let share = percent(ppm);
+        sentence!("{share} of messages on {on} are {fate}", on = links(on))
+    };
+    let of = |node: NodeId, rest: String| sentence!("{node}'s {rest}", node);
     let times = |permille: u32| format!("{} times", rounded(f64::from(permille) / 1e3));
     match fault {
-        Fault::Loss(it) => format!("{} are lost", messages(it.ppm, &it.links)),
-        Fault::Duplicate(it) => format!("{} are duplicated", messages(it.ppm, &it.links)),
-        Fault::Corrupt(it) => format!("{} are corrupted", messages(it.ppm, &it.links)),
-        Fault::Reorder(it) => format!("{} are delayed by up to {}", messages(it.ppm, &it.links), span(it.by)),
+        Fault::Partition(it) => {
+            let groups = it.groups.iter().map(|group| Sentence::join(group, " "));
+            sentence!("partition {groups}", groups = Sentence::join(groups, " | "))
+        }
+        Fault::Loss(it) => messages(it.ppm, &it.links, "lost"),
+        Fault::Duplicate(it) => messages(it.ppm, &it.links, "duplicated"),
+        Fault::Corrupt(it) => messages(it.ppm, &it.links, "corrupted"),
+        Fault::Reorder(it) => messages(it.ppm, &it.links, &format!("delayed by up to {}", span(it.by))),
         Fault::Cut(it) => {
             let fate = if it.blocking == Blocking::Hold { "held back" } else { "cut off" };
-            format!("messages on {} are {fate}", joined(it.links.iter().map(links), " and "))
-        }
-        Fault::SlowLink(it) if it.permille == 1000 => {
-            format!("messages on {} take {} longer", links(&it.links), span(it.extra))
+            sentence!("messages on {on} are {fate}", on = Sentence::join(it.links.iter().map(links), " and "))
         }
         Fault::SlowLink(it) => {
-            format!(
-                "messages on {} take {} as long, plus {}",
-                links(&it.links),
-                times(it.permille),
-                span(it.extra)
-            )
+            let delay = match it.permille {
+                1000 => format!("{} longer", span(it.extra)),
+                _ => format!("{} as long, plus {}", times(it.permille), span(it.extra)),
+            };
+            sentence!("messages on {on} take {delay}", on = links(&it.links))
         }
-        Fault::SlowNode(it) => format!("{}'s messages take {} as long", it.node, times(it.permille)),
-        Fault::SlowDisk(it) => format!("{}'s disk takes {} as long", it.node, times(it.permille)),
-        Fault::SlowCpu(it) => format!(
-            "{} computes {} as long, plus {} for each message",
-            it.node,
-            times(it.permille),
-            span(it.per_message)
-        ),
+        Fault::SlowNode(it) => of(it.node, format!("messages take {} as long", times(it.permille))),
+        Fault::SlowDisk(it) => of(it.node, format!("disk takes {} as long", times(it.permille))),
+        Fault::SlowCpu(it) => {
+            let delay = format!("{} as long, plus {}", times(it.permille), span(it.per_message));
+            sentence!("{node} computes {delay} for each message", node = it.node)
+        }
         Fault::Throttle(it) => {
             let rate = rounded(it.bandwidth.bytes_per_second as f64 / 1e3);
-            format!("the bandwidth of {} falls to {rate} kB/s", links(&it.links))
+            sentence!("the bandwidth of {on} falls to {rate} kB/s", on = links(&it.links))
         }
         Fault::Swizzle(it) => {
-            format!(
-                "the links of {} are cut and restored in turn within {}",
-                joined(&it.nodes, ", "),
-                span(it.over)
-            )
+            let nodes = Sentence::join(&it.nodes, ", ");
+            let over = span(it.over);
+            sentence!("the links of {nodes} are cut and restored in turn within {over}", nodes)
         }
+        Fault::Crash(it) => sentence!("crash {node}", node = it.node),
+        Fault::Kill(it) => sentence!("kill {node}", node = it.node),
+        Fault::Pause(it) => {
+            let clock = if it.clock_stops { ", and its clock" } else { "" };
+            sentence!("pause {node}{clock}", node = it.node)
+        }
+        Fault::ClientPause(it) => it.to_string().into(),
         Fault::ClockJump(it) => {
             let way = if it.by_ns < 0 { "back" } else { "ahead" };
-            format!("{}'s clock jumps {way} {}", it.node, span(Duration::from_nanos(it.by_ns.unsigned_abs())))
+            of(it.node, format!("clock jumps {way} {}", span(Duration::from_nanos(it.by_ns.unsigned_abs()))))
         }
         Fault::ClockDrift(it) => {
             let way = if it.ppm < 0 { "slow" } else { "fast" };
-            format!("{}'s clock runs {} {way}", it.node, percent(it.ppm.unsigned_abs()))
+            of(it.node, format!("clock runs {} {way}", percent(it.ppm.unsigned_abs())))
         }
-        Fault::BitRot(it) => format!("bits flip in flushed sectors of {}'s disk", it.node),
-        Fault::LatentSector(it) => format!("flushed sectors of {}'s disk become unreadable", it.node),
+        Fault::BitRot(it) => sentence!("bits flip in flushed sectors of {node}'s disk", node = it.node),
+        Fault::LatentSector(it) => {
+            sentence!("flushed sectors of {node}'s disk become unreadable", node = it.node)
+        }
         Fault::Garbage(it) => {
-            format!("a power loss of {} leaves garbage in {} of unflushed sectors", it.node, percent(it.ppm))
+            let share = percent(it.ppm);
+            sentence!("a power loss of {node} leaves garbage in {share} of unflushed sectors", node = it.node)
         }
         Fault::IoError(it) => {
-            format!(
-                "{}'s disk fails {} of reads and {} of writes",
-                it.node,
-                percent(it.read_ppm),
-                percent(it.write_ppm)
-            )
+            let [reads, writes] = [it.read_ppm, it.write_ppm].map(percent);
+            of(it.node, format!("disk fails {reads} of reads and {writes} of writes"))
         }
-        Fault::SyncError(it) => format!("{}'s disk fails {} of flushes", it.node, percent(it.ppm)),
-        Fault::ShortRead(it) => format!("{} of {}'s reads return too few bytes", percent(it.ppm), it.node),
-        Fault::LostWrite(it) => format!("{}'s disk silently drops {} of writes", it.node, percent(it.ppm)),
-        Fault::MisdirectedWrite(it) => format!("{}'s disk misdirects {} of writes", it.node, percent(it.ppm)),
-        Fault::LyingFlush(it) => format!("{}'s disk reports flushes that it does not perform", it.node),
-        Fault::NoSpace(it) => format!("{}'s disk has {} bytes left", it.node, it.left_bytes),
-        Fault::Wipe(it) => format!("{}'s disk is wiped", it.node),
-        Fault::LostFile(it) => format!("{} crashes and loses a file", it.node),
-        Fault::Redeliver(it) => format!("old datagrams reach {} again", it.node),
-        _ => fault.to_string(),
+        Fault::SyncError(it) => of(it.node, format!("disk fails {} of flushes", percent(it.ppm))),
+        Fault::ShortRead(it) => {
+            let share = percent(it.ppm);
+            sentence!("{share} of {node}'s reads return too few bytes", node = it.node)
+        }
+        Fault::LostWrite(it) => of(it.node, format!("disk silently drops {} of writes", percent(it.ppm))),
+        Fault::MisdirectedWrite(it) => of(it.node, format!("disk misdirects {} of writes", percent(it.ppm))),
+        Fault::LyingFlush(it) => of(it.node, "disk reports flushes that it does not perform".to_owned()),
+        Fault::NoSpace(it) => of(it.node, format!("disk has {} bytes left", it.left_bytes)),
+        Fault::DiskStall(it) => sentence!("stall {node}'s disk", node = it.node),
+        Fault::Wipe(it) => of(it.node, "disk is wiped".to_owned()),
+        Fault::Rollback(it) => sentence!("back up {node}, to restore it later", node = it.node),
+        Fault::LostFile(it) => sentence!("{node} crashes and loses a file", node = it.node),
+        Fault::Redeliver(it) => sentence!("old datagrams reach {node} again", node = it.node),
     }
 }
 
-fn joined(items: impl IntoIterator<Item = impl Display>, by: &str) -> String {
-    Vec::from_iter(items.into_iter().map(|item| item.to_string())).join(by)
-}
-
-fn links(links: &Links) -> String {
-    let ends = |ends: &[Address]| if ends.is_empty() { "all".to_owned() } else { joined(ends, ", ") };
+fn links(links: &Links) -> Sentence {
+    let ends = |ends: &[Address]| if ends.is_empty() { "all".into() } else { Sentence::join(ends, ", ") };
     match (ends(&links.from), ends(&links.to)) {
-        _ if links.from.is_empty() && links.to.is_empty() => "all links".to_owned(),
-        (from, to) if links.both_ways => format!("links between {from} and {to}"),
-        (from, to) => format!("links from {from} to {to}"),
+        _ if links.from.is_empty() && links.to.is_empty() => "all links".into(),
+        (from, to) if links.both_ways => sentence!("links between {from} and {to}", from, to),
+        (from, to) => sentence!("links from {from} to {to}", from, to),
     }
 }
 
@@ -121,7 +136,6 @@ fn span(duration: Duration) -> String {
 
 #[cfg(test)]
 mod tests {
-    use contract::NodeId;
     use sim::fault::{ClockJump, Reorder};
 
     use super::*;

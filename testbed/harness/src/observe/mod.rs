@@ -11,20 +11,21 @@ use std::rc::Rc;
 
 use contract::{Address, ClientId, GroupId, NodeId, Outcome, Time};
 use sim::World;
-use timeline::{Detail, Recorder, Text, What};
+use timeline::{Detail, Recorder, Sentence, Text, What};
 
+pub use self::fault_words::fault_sentence;
 pub use self::logs::{BadFilter, Filter, Logging};
 pub use self::logs::{LogLineSink, replace_log_sink};
 pub use crate::compat::record;
 
 /// Records a stimulus to a node. The text follows the node's name in a sentence.
-pub fn prompt(recorder: &Recorder, at: Time, node: NodeId, text: impl FnOnce() -> String) {
-    recorder.with(|timeline| timeline.push(at, Some(node.into()), What::Prompt(Rc::new(text()))));
+pub fn prompt<S: Into<Sentence>>(recorder: &Recorder, at: Time, node: NodeId, text: impl FnOnce() -> S) {
+    recorder.with(|timeline| timeline.push(at, Some(node.into()), What::Prompt(timeline.text(text()))));
 }
 
 /// Records a fault that is none of the world's.
-pub(crate) fn fault(recorder: &Recorder, at: Time, text: &str) {
-    recorder.with(|timeline| timeline.push(at, None, What::Fault(Rc::new(text.to_owned()))));
+pub(crate) fn fault(recorder: &Recorder, at: Time, text: impl Into<Sentence>) {
+    recorder.with(|timeline| timeline.push(at, None, What::Fault(timeline.text(text))));
 }
 
 /// Records a change of the whole run.

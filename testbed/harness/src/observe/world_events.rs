@@ -9,7 +9,7 @@ use sim::{Access, Fate, Fault, Injected, MetadataChange, Sight, Tap};
 use timeline::{Detail, FileChange, Recorder, Timeline, What};
 
 use crate::observe::fault_nodes::struck_nodes;
-use crate::observe::fault_words::describe_fault;
+use crate::observe::fault_words::fault_sentence;
 
 /// The page size of the simulated file system, and the default page size of a B-tree.
 const PAGE: u64 = 4096;
@@ -125,10 +125,11 @@ impl TimelineEventConverter {
             Sight::Restarted(node) => return timeline.up(at, node),
             Sight::Injected(Fault::Crash(_) | Fault::Kill(_), _) => return,
             Sight::Injected(fault, Injected::Nothing | Injected::Crash(_)) => {
-                return timeline.push(at, None, What::Fault(Rc::new(describe_fault(fault))));
+                return timeline.push(at, None, What::Fault(timeline.text(fault_sentence(fault))));
             }
             Sight::Injected(fault, injected) => {
-                let band = timeline.strike(at, struck(timeline, fault), describe_fault(fault));
+                let text = fault_sentence(fault).for_people(&timeline.names);
+                let band = timeline.strike(at, struck(timeline, fault), text);
                 return self.in_force.push((injected, band));
             }
             Sight::Recovered(injected) => {

@@ -2,13 +2,15 @@
 
 use std::fmt::Display;
 
-use timeline::{Blame, FindingKind};
+use serde::{Deserialize, Serialize};
+use timeline::{Blame, FindingKind, NodeNames, Sentence};
 
 use super::limit::Unfinished;
-use super::{Finding, Subjects, Verdict};
+use super::{Account, Explanation, Fact, Finding, Subjects, Verdict};
 
 /// The outcome of a run.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Ending {
     /// All checks hold.
@@ -24,7 +26,10 @@ pub enum Ending {
 }
 
 /// A check that does not hold.
-#[derive(Clone, Debug, PartialEq, Eq)]
+///
+/// Begin one with [`stating`](Self::stating), and [`add`](Self::add) its facts. The fields `message` and `evidence`
+/// follow from those. A text that is put into either field directly is plain words, which people see as they are.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Violation {
     /// The kind of the check.
@@ -35,13 +40,75 @@ pub struct Violation {
     pub check: String,
     /// Equal for violations that count as one finding.
     pub signature: String,
-    /// What is wrong, in one sentence. Only people read it.
+    /// What is wrong, in one exact sentence.
     pub message: String,
-    /// The evidence, line by line. Only people read it.
+    /// The exact evidence, line by line.
     pub evidence: Vec<String>,
+    account: Box<Account>,
 }
 
 impl Violation {
+    /// A violation of the check with this name, without subjects or facts.
+    pub fn stating(check: &str, statement: impl Into<Sentence>) -> Self {
+        let mut violation = Self::new(check, String::new());
+        violation.restate(statement.into());
+        violation
+    }
+
+    /// Its statement and its facts.
+    pub fn account(&self) -> Account {
+        let mut account = Account::clone(&self.account);
+        let Explanation { message, evidence } = account.exact();
+        if message != self.message {
+            account.statement = self.message.as_str().into();
+        }
+        let added = self.evidence.strip_prefix(&evidence[..]).unwrap_or_else(|| {
+            account.facts.clear();
+            &self.evidence
+        });
+        account.facts.extend(added.iter().map(|line| line.as_str().into()));
+        account
+    }
+
+    fn edit(&mut self, change: impl FnOnce(&mut Account)) {
+        *self.account = self.account();
+        change(&mut self.account);
+        Explanation { message: self.message, evidence: self.evidence } = self.account.exact();
+    }
+
+    /// Replaces the sentence that says what is wrong.
+    pub fn restate(&mut self, statement: Sentence) {
+        self.edit(|account| account.statement = statement);
+    }
+
+    /// Adds a fact to the evidence. A lost write also becomes a subject.
+    pub fn add(&mut self, fact: impl Into<Fact>) {
+        self.add_all([fact]);
+    }
+
+    /// [Adds](Self::add) several facts.
+    pub fn add_all(&mut self, facts: impl IntoIterator<Item = impl Into<Fact>>) {
+        let facts = Vec::from_iter(facts.into_iter().map(Into::into));
+        for fact in &facts {
+            if let Fact::LostWrite(lost) = fact {
+                self.subjects.losses.push(lost.data_loss());
+            }
+        }
+        self.edit(|account| account.facts.extend(facts));
+    }
+
+    /// Like [`add_all`](Self::add_all), by value.
+    #[must_use]
+    pub fn with_facts(mut self, facts: impl IntoIterator<Item = impl Into<Fact>>) -> Self {
+        self.add_all(facts);
+        self
+    }
+
+    /// Calls the nodes by these names in all its sentences, including later ones.
+    pub fn name_nodes(&mut self, names: &NodeNames) {
+        self.edit(|account| account.names = names.clone());
+    }
+
     /// A violation of the check with this name, without subjects or evidence.
     pub fn new(check: &str, message: String) -> Self {
         Finding::of_monitor(check, message).into()
@@ -52,9 +119,9 @@ impl Violation {
         Self { signature: format!("{}/{shape}", self.check), ..self }
     }
 
-    /// Replaces its evidence.
+    /// Adds lines of plain words to its evidence.
     pub fn with_evidence(self, evidence: Vec<String>) -> Self {
-        Self { evidence, ..self }
+        self.with_facts(evidence)
     }
 
     /// Adds nodes to its subjects.
@@ -73,7 +140,8 @@ impl Violation {
 
     /// Its mark in a timeline.
     pub fn blame(&self) -> Blame {
-        Blame::of_law(&self.check, &self.message).with_nodes(self.subjects.nodes.iter().copied())
+        let blame = Blame::of_law(&self.check, "").stating(self.account().statement);
+        blame.with_nodes(self.subjects.nodes.iter().copied())
     }
 }
 
@@ -81,6 +149,21 @@ impl Ending {
     /// The violation, if the run ended with one.
     pub fn violation(&self) -> Option<&Violation> {
         if let Self::Violation(violation) = self { Some(violation) } else { None }
+    }
+
+    /// The ending for people, such as `Not linearizable`.
+    pub fn headline(&self) -> String {
+        Verdict::from(self.clone()).headline()
+    }
+}
+
+impl Verdict {
+    /// The verdict for people, such as `Not linearizable`.
+    pub fn headline(&self) -> String {
+        match self {
+            Self::Violation(finding) => timeline::failure_headline(&finding.check),
+            Self::Ok | Self::Inconclusive { .. } => self.to_string(),
+        }
     }
 }
 
@@ -100,7 +183,7 @@ impl From<Finding> for Violation {
     fn from(finding: Finding) -> Self {
         let kind = finding.kind();
         let Finding { check, message, evidence, signature } = finding;
-        Self { kind, subjects: Box::default(), check, signature, message, evidence }
+        Self { kind, subjects: Box::default(), check, signature, message, evidence, account: Box::default() }
     }
 }
 

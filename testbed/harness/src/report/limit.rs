@@ -6,9 +6,11 @@ use std::fmt;
 use std::time::Duration;
 
 use contract::{Address, Time};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// A limit that a run has reached.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum Exceeded {
     /// The run took more than this wall-clock time.
@@ -58,14 +60,23 @@ pub enum Exceeded {
         /// The thread's id in the guest.
         thread: i32,
         /// The function and its file, for people.
-        site: &'static str,
+        #[serde(deserialize_with = "lasting_site")]
+        site: Site,
     },
     /// The caller no longer wants the result, as after Ctrl-C.
     Cancelled,
 }
 
+/// Serde would borrow a plain `&str` from its input.
+type Site = &'static str;
+
+fn lasting_site<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Site, D::Error> {
+    String::deserialize(deserializer).map(|site| super::lasting(&site))
+}
+
 /// A resource of which the commands of one machine get a limited amount.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
 #[non_exhaustive]
 pub enum GuestResource {
     /// Threads and processes.
@@ -79,7 +90,7 @@ pub enum GuestResource {
 }
 
 /// A run that was aborted before its verdict.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
 #[error(
     "{limit}; simulated time had reached {:?}{}",
     Duration::from_nanos(.simulated.0),

@@ -1,9 +1,13 @@
 //! The result of a run: verdict, measurements and evidence.
 
+mod account;
 mod answers;
 pub mod cost;
 mod ending;
+mod fact;
+mod faults;
 pub mod limit;
+mod lost_write;
 pub(crate) mod measurements;
 pub mod panics;
 mod properties;
@@ -24,10 +28,14 @@ use sim::code::{BusyLoop, CodePlace};
 use sim::{Digest, WorldStats};
 pub use timeline::FindingKind;
 
+pub use self::account::{Account, Explanation};
 pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
 pub use self::ending::{Ending, Violation};
+pub use self::fact::{Fact, FaultEffect, OutputExcerpt, ProgramExit};
+pub use self::faults::{FaultLog, FiredFault, SituationCount};
 use self::limit::Unfinished;
+pub use self::lost_write::{LostWrite, SyncState, Undone};
 pub use self::properties::{Properties, PropertyKind, PropertyRuns, PropertyStatus};
 pub use self::subjects::{ContestedKeys, DataLoss, LossCause, Subjects};
 pub use self::warning::RunWarning;

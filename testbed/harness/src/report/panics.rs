@@ -5,9 +5,10 @@ use std::cell::{Cell, RefCell};
 use std::panic::{AssertUnwindSafe, catch_unwind, set_hook, take_hook};
 use std::sync::Once;
 
-use contract::Time;
+use contract::{Address, Time};
+use timeline::{Sentence, sentence};
 
-use crate::report::Finding;
+use crate::report::{Finding, Violation};
 
 thread_local! {
     static CATCHING: Cell<bool> = const { Cell::new(false) };
@@ -29,16 +30,25 @@ pub struct Caught {
 impl Caught {
     /// Turns the panic into a finding. `who` names the machine that ran the code, if known.
     pub fn finding(&self, who: Option<String>, at: Time) -> Finding {
+        self.violation_by(who.map(Sentence::from), at).into()
+    }
+
+    /// Turns the panic into a violation. `who` is the machine that ran the code, if known.
+    pub fn violation(&self, who: Option<Address>, at: Time) -> Violation {
+        self.violation_by(who.map(Sentence::from), at).with_machine(who)
+    }
+
+    fn violation_by(&self, who: Option<Sentence>, at: Time) -> Violation {
         let Self { message, place } = self;
-        let who = who.map_or(String::new(), |who| who + " ");
-        Finding {
-            check: CHECK.to_owned(),
-            message: format!(
-                "{who}at {at}: an assertion of the code under test failed at {place}: {message}"
-            ),
-            evidence: Vec::new(),
-            signature: self.signature(),
-        }
+        let statement = sentence!(
+            "{who}at {at}: an assertion of the code under test failed at {place}: {message}",
+            who = who.map(|who| sentence!("{who} ", who)).unwrap_or_default(),
+            at,
+            message = Sentence::quote(message),
+        );
+        let mut violation = Violation::stating(CHECK, statement);
+        violation.signature = self.signature();
+        violation
     }
 
     /// Identifies an assertion by its file and its message. The line is omitted because edits move it. Numbers are

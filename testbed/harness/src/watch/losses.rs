@@ -6,6 +6,7 @@
 use std::collections::VecDeque;
 
 use contract::{Effect, Index, JournalRecord, LogShape, NodeId, Replica, Time, Token, View};
+use timeline::{Sentence, sentence};
 
 /// Tracks the writes that a node must keep, since its start.
 pub(crate) struct LostWriteDetector<R: Replica> {
@@ -101,7 +102,7 @@ impl<R: Replica> LostWriteDetector<R> {
     }
 
     /// Handles a node's start. Returns a sentence about any write that it lost.
-    pub(crate) fn started(&mut self, node: NodeId, view: &View, recovered: &[R::Record]) -> Option<String> {
+    pub(crate) fn started(&mut self, node: NodeId, view: &View, recovered: &[R::Record]) -> Option<Sentence> {
         let pending = std::mem::take(&mut self.pending);
         let kept = JournalSummary { upto: self.durable.upto.min(view.last.index), state: None };
         let durable = std::mem::replace(&mut self.durable, kept);
@@ -114,12 +115,15 @@ impl<R: Replica> LostWriteDetector<R> {
                 true => "its journal still has that write, but the replica started without it",
                 false => "its journal had reported that write as durable",
             };
-            return Some(format!("{node} lost {what} in the crash at {at}: {why}"));
+            return Some(sentence!("{node} lost {what} in the crash at {at}: {why}", node, at));
         }
         pending.iter().rev().find_map(|write| {
             let ((to, message), what) = (write.early.as_deref()?, write.written.missing(view, recovered)?);
-            Some(format!(
-                "{node} lost {what} in the crash at {at}: it had sent `{message}` to {to} without waiting for that write"
+            Some(sentence!(
+                "{node} lost {what} in the crash at {at}: it had sent `{message}` to {to} without waiting for that write",
+                node,
+                at,
+                to,
             ))
         })
     }

@@ -1,6 +1,7 @@
 //! The latest rare events of each node. The cause of a violation often lies in one of them, long before the harm.
 
 use contract::{Index, Mark, Membership, NodeId, Time, View};
+use timeline::{Sentence, sentence};
 
 /// A rare event of a replica.
 pub(super) enum Milestone {
@@ -28,19 +29,23 @@ impl Milestones {
         }
     }
 
-    pub(super) fn describe(&self, node: NodeId) -> Vec<(Time, String)> {
+    pub(super) fn describe(&self, node: NodeId) -> Vec<(Time, Sentence)> {
         let sentence = |at: Time, milestone: &Milestone| match milestone {
             Milestone::Restart(View { epoch, last, .. }, applied) => {
-                format!(
-                    "{node} last restarted at {at}: in {epoch}, with a log up to {last} and a state up to index {applied}"
+                sentence!(
+                    "{node} last restarted at {at}: in {epoch}, with a log up to {last} and a state up to index {applied}",
+                    node,
+                    at
                 )
             }
             Milestone::Truncation(before, after) => {
-                format!("{node} last truncated its log at {at}: its end {before} became {after}")
+                sentence!("{node} last truncated its log at {at}: its end {before} became {after}", node, at)
             }
-            Milestone::Snapshot(mark) => format!("{node} last installed a snapshot at {at}: up to {mark}"),
+            Milestone::Snapshot(mark) => {
+                sentence!("{node} last installed a snapshot at {at}: up to {mark}", node, at)
+            }
             Milestone::Membership(index, members) => {
-                format!("{node} last applied a membership at {at}: {members}, from index {index}")
+                sentence!("{node} last applied a membership at {at}: {members}, from index {index}", node, at)
             }
         };
         self.latest.iter().map(|(at, milestone)| (*at, sentence(*at, milestone))).collect()

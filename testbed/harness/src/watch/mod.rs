@@ -22,7 +22,7 @@ use contract::{
     Effect, Epoch, GroupId, Index, JournalRecord, LogShape, Mark, NodeId, OpId, Profile, Replica, Role, Time,
     View, WireSize,
 };
-use timeline::{Detail, Recorder, Timeline};
+use timeline::{Detail, Recorder, Sentence, Timeline};
 
 use self::audit::{Audit, AuditCheck};
 use self::coverage::{Coverage, GroupCoverage};
@@ -69,7 +69,7 @@ struct GroupMonitoringState<R: Replica> {
     /// Per node.
     loss_detectors: Vec<LostWriteDetector<R>>,
     /// The latest few acknowledged writes that crashes took, oldest first.
-    losses: Vec<String>,
+    losses: Vec<Sentence>,
     /// `None` if the order is not collected.
     order: Option<OperationOrder>,
     progress: GroupProgress,
@@ -190,6 +190,11 @@ impl<R: Replica> Watch<R> {
 
     /// A node's latest restart, truncation, snapshot and membership: a time and a sentence each.
     pub fn milestones(&self, node: NodeId) -> Vec<(Time, String)> {
+        self.milestone_sentences(node).into_iter().map(|(at, sentence)| (at, sentence.to_string())).collect()
+    }
+
+    /// The [milestones](Self::milestones), with their times as data.
+    pub fn milestone_sentences(&self, node: NodeId) -> Vec<(Time, Sentence)> {
         self.state.borrow().milestones.get(node.slot()).map_or_else(Vec::new, |it| it.describe(node))
     }
 
@@ -323,6 +328,11 @@ impl<R: Replica> Watch<R> {
 
     /// Which acknowledged writes were lost in which crash, a sentence each.
     pub fn lost_writes(&self) -> Vec<String> {
+        self.losses().iter().map(Sentence::to_string).collect()
+    }
+
+    /// The [lost writes](Self::lost_writes), with their times as data.
+    pub fn losses(&self) -> Vec<Sentence> {
         self.state.borrow().losses.clone()
     }
 

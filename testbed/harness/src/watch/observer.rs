@@ -8,7 +8,7 @@ use contract::{
     Payload, Rejection, Replica, RequestId, Role, Token, View,
 };
 use smallvec::SmallVec;
-use timeline::Detail;
+use timeline::{Detail, NodeNames};
 
 use super::audit::AuditCheck;
 use super::losses::LostWriteDetector;
@@ -46,7 +46,10 @@ impl<R: Replica> Observer<R> for Watch<R> {
             state.milestones[node.slot()].add(self.now(), Milestone::Restart(*view, applied.index));
             let loss = state.loss_detectors[node.slot()].started(node, view, recovered);
             self.cover(|replicas| replicas.started(node, view, loss.is_some()));
-            loss.iter().for_each(|loss| self.note(node, || Detail::Lost(Rc::new(loss.clone()))));
+            if let Some(loss) = &loss {
+                // Only built-in replicas have a journal, and their nodes have no names.
+                self.note(node, || Detail::Lost(Rc::new(loss.for_people(&NodeNames::default()))));
+            }
             state.losses.extend(loss);
             state.losses.drain(..state.losses.len().saturating_sub(LOSSES_MAX));
         }
