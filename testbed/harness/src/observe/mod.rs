@@ -24,7 +24,7 @@ pub fn prompt<S: Into<Sentence>>(recorder: &Recorder, at: Time, node: NodeId, te
 }
 
 /// Records a fault that is none of the world's.
-pub(crate) fn fault(recorder: &Recorder, at: Time, text: impl Into<Sentence>) {
+pub(crate) fn fault(recorder: &Recorder, at: Time, text: &(impl Clone + Into<Sentence>)) {
     recorder.with(|timeline| timeline.push(at, None, What::Fault(timeline.text(text))));
 }
 
