@@ -9,6 +9,7 @@ mod commands;
 mod examples;
 mod exit;
 mod file_kind;
+mod float_bits;
 mod guests;
 mod help;
 mod interrupt;

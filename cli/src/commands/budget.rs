@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{Args, ValueHint};
+use serde::{Deserialize, Serialize};
 use serde_json::{Map, json};
 use testbed::batch::{RunLimits, Runner};
 use testbed::cost::COSTS;
@@ -15,6 +16,7 @@ use super::sweep::progress::{ProgressReporter, RunCounts};
 use crate::args::JOBS_MAX;
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
+use crate::float_bits;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::stopwatch::Stopwatch;
@@ -115,11 +117,14 @@ pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
 }
 
 /// The facts that a budget needs of one run.
+#[derive(Serialize, Deserialize)]
 enum Sample {
     Passed {
         /// In the order of [`COSTS`].
+        #[serde(with = "float_bits")]
         costs: Vec<f64>,
         /// Its values for the usual claims.
+        #[serde(with = "float_bits")]
         usual: Vec<f64>,
     },
     Failed(Seed, Ending),

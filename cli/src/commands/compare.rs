@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 use std::time::Duration;
 
+use serde::{Deserialize, Serialize};
 use testbed::batch::RunLimits;
 use testbed::compare::{Cell, Conclusion, Outcome, Setting, Variants, engine_memory};
 use testbed::metrics::METRICS;
@@ -24,7 +25,6 @@ use super::{reject_unreachable_bug, reproduce};
 use crate::args::CompareArgs;
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
-use crate::interrupt;
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::scenarios;
@@ -33,6 +33,7 @@ use crate::term::Terminal;
 use crate::text::{bytes, count};
 use crate::thread_pool::ThreadPool;
 use crate::views;
+use crate::{float_bits, interrupt};
 
 const POISONED: &str = "a comparison worker panicked while holding the lock";
 
@@ -220,11 +221,24 @@ fn compare<'a>(
 }
 
 /// The facts that a comparison reads of one run.
+#[derive(Serialize, Deserialize)]
 struct CellRun {
     ending: Ending,
     /// The outcome after the warm-up.
+    #[serde(with = "ExactOutcome")]
     measured: Outcome,
+    #[serde(with = "ExactOutcome")]
     whole: Outcome,
+}
+
+/// The released JSON of an outcome has `null` for both NaN and infinity.
+#[derive(Serialize, Deserialize)]
+#[serde(remote = "Outcome")]
+struct ExactOutcome {
+    seed: Seed,
+    #[serde(with = "float_bits")]
+    figures: Vec<f64>,
+    wrong: Option<String>,
 }
 
 /// If `curves` is given, adds the run to them. Returns `None` if the run is cancelled.

@@ -29,6 +29,7 @@ fn commands_that_take_a_scenario_exit_with_2() {
         "sweep s.toml --seeds 0..2 --resume",
         "sweep merge r",
         "hunt s.toml --runs 2",
+        "hunt s.toml --runs 2 --share",
         "compare s.toml --vary net.loss=0,0.1 --seeds 0..1",
         "budget s.toml --seeds 0..1",
     ] {

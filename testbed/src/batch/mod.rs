@@ -9,10 +9,13 @@
 //!
 //! - **Tasks start in order,** and every task that starts also ends. So [`Runner::in_order`] reads the same results with
 //!   any number of workers.
+//! - **A result is [plain data](RunData).** It can cross a pipe, so a worker need not share the search's memory. Only
+//!   the error of a task that cannot be planned has no such bound, because planning needs no worker.
 //! - **A run that ends after an interruption has no result.** The signal may have killed its programs.
 //!
 //! This module starts no thread, reads no clock and handles no signal. The caller supplies all three.
 
+pub(crate) mod report;
 #[cfg(test)]
 pub(crate) mod tests;
 mod workers;
@@ -25,10 +28,17 @@ use std::sync::{Mutex, MutexGuard};
 
 use run::limit::{Ask, Exceeded, Unfinished};
 use run::{RunContext, RunResult, RunSpec};
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 
 use crate::registry::run_spec_within;
 
 pub use workers::{InTurn, Shared, Workers};
+
+/// The part of a run that a search reads. It must survive a round trip through JSON.
+pub trait RunData: Serialize + DeserializeOwned + Send {}
+
+impl<T: Serialize + DeserializeOwned + Send> RunData for T {}
 
 /// Carries out batches of tasks.
 pub struct Runner<'a> {
@@ -95,7 +105,7 @@ impl<'a> Runner<'a> {
     /// The tasks that have started are still taken.
     ///
     /// Returns whether an interruption has cost a result.
-    pub(crate) fn as_completed<T, R: Send, E>(
+    pub(crate) fn as_completed<T, R: RunData, E>(
         &self,
         tasks: impl Iterator<Item = T> + Send,
         perform: impl Fn(&T, &RunLimits<'_>) -> Result<R, E> + Sync,
@@ -138,7 +148,7 @@ impl<'a> Runner<'a> {
     ///
     /// # Errors
     /// The first error of `perform`, unless the batch ends before its task. All earlier results have been read.
-    pub fn in_order<T, R: Send, E: Send>(
+    pub fn in_order<T, R: RunData, E: Send>(
         &self,
         tasks: impl Iterator<Item = T> + Send,
         perform: impl Fn(&T, &RunLimits<'_>) -> Result<R, E> + Sync,
@@ -162,7 +172,7 @@ impl<'a> Runner<'a> {
     }
 
     /// The results of [`in_order`](Self::in_order), for tasks that are already planned.
-    pub(crate) fn collect<T, R: Send>(
+    pub(crate) fn collect<T, R: RunData>(
         &self,
         tasks: impl Iterator<Item = T> + Send,
         perform: impl Fn(&T, &RunLimits<'_>) -> R + Sync,

@@ -1,9 +1,17 @@
+use std::fmt::Debug;
 use std::sync::atomic::AtomicU64;
 
 use contract::Seed;
 
 use super::*;
 use crate::scenario::Scenario;
+
+/// Sends a result through JSON, and requires that no field changes.
+pub(crate) fn assert_crosses_a_pipe<R: RunData + Debug>(result: &R) {
+    let text = serde_json::to_string(result).expect("a result should serialise");
+    let received: R = serde_json::from_str(&text).expect("a result's own JSON should parse");
+    assert_eq!(format!("{received:?}"), format!("{result:?}"));
+}
 
 /// A scenario whose runs have faults and transactions, and miss an expectation.
 pub(crate) fn failing_scenario() -> Scenario {

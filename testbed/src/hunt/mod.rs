@@ -98,8 +98,8 @@ pub struct Trial {
     pub digest: Digest,
     /// Whether this run, or an earlier one of its process, reached the planted bug.
     pub met_bug: bool,
-    /// `None` if the trial was read from JSON.
-    #[serde(skip)]
+    /// `None` in the JSON of versions up to 0.4.0.
+    #[serde(default)]
     ending: Option<Ending>,
     events: u64,
     length: TrialLength,
@@ -404,5 +404,22 @@ impl<'a> Hunt<'a> {
             point.action.lasts = point.action.lasts.as_ref().map(|lasts| Draw::Fixed(lasts.max().min(left)));
         }
         Ok(graft(spec, past, branch, future))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::batch::tests::{assert_crosses_a_pipe, failing_scenario};
+
+    #[test]
+    fn trial_crosses_a_pipe_and_older_json_keeps_its_violation() {
+        let scenario = failing_scenario();
+        let trial = Hunt::new(&scenario, None, Seed(0)).run(0, &mut || None).expect("each seed is valid");
+        assert_crosses_a_pipe(&trial);
+        let mut older = serde_json::json!(trial);
+        older.as_object_mut().and_then(|fields| fields.remove("ending")).expect("a trial has an ending");
+        let older: Trial = serde_json::from_value(older).expect("a trial of 0.4.0 should parse");
+        assert_eq!(older.ending().violation().map(|it| it.signature.as_str()), Some("expect/silent"));
     }
 }

@@ -4,36 +4,37 @@ use std::collections::BTreeMap;
 
 use contract::Bugs;
 use run::{RunContext, RunResult, RunSpec, panics};
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
-use crate::batch::RunLimits;
+use crate::batch::{self, RunLimits};
 use crate::replay::SavedRun;
 use crate::report::{Ending, Finding, FindingKind, Fired, Report, Verdict};
 use crate::scenario::KnownFinding;
 use crate::shrink::passes_without_its_bug;
 
 /// The facts that the search reads of a nearby run.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct NearbyRun {
     pub(super) outcome: Outcome,
     pub(super) events: u64,
 }
 
 /// What a nearby run says about the saved finding.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Outcome {
     Found(Box<Found>),
     Missed(Miss),
 }
 
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Found {
     pub(super) ending: Ending,
+    #[serde(deserialize_with = "batch::report::deserialize")]
     pub(super) report: Report,
 }
 
 /// One of [`Misses`].
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) enum Miss {
     Passed,
     Idle,
@@ -148,4 +149,19 @@ fn words(assertion: &Finding) -> Option<&str> {
 fn place(assertion: &Finding) -> Option<&str> {
     let (_, rest) = assertion.message.split_once(" failed at ")?;
     Some(rest.split_once(": ")?.0)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::batch::tests::{assert_crosses_a_pipe, failing_scenario, failing_spec};
+    use crate::batch::{InTurn, Runner};
+
+    #[test]
+    fn nearby_run_crosses_a_pipe() {
+        let saved = SavedRun::record(failing_scenario().source().clone(), failing_spec());
+        let run = NearbyRun::of(&saved, &[], &saved.spec, Runner::new(&InTurn).limits());
+        assert!(matches!(run.outcome, Outcome::Found(_)), "{run:?}");
+        assert_crosses_a_pipe(&run);
+    }
 }

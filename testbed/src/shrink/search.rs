@@ -4,6 +4,7 @@ use std::ops::Deref;
 
 use contract::{Bugs, Seed};
 use run::{RunContext, RunSpec};
+use serde::{Deserialize, Serialize};
 
 use super::summary::FailureSummary;
 use super::weight::least;
@@ -52,6 +53,7 @@ impl FailingRun {
 }
 
 /// A finished attempt: its event count, and its run if that is the new best.
+#[derive(Serialize, Deserialize)]
 struct ShrinkAttempt {
     events: u64,
     better: Option<Box<FailureSummary>>,

@@ -5,16 +5,19 @@ use std::path::PathBuf;
 
 use contract::{ClientId, EventKind, NodeId, Outcome, Time};
 use run::{RunResult, RunSpec};
+use serde::{Deserialize, Serialize};
 use sim::code::{BusyLoop, CodePlace};
 
 use super::weight::weight;
+use crate::batch;
 use crate::report::{Ending, Fired, Report, ThreadStall, Violation};
 use crate::scenario::KnownFinding;
 
 /// A run with a violation.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct FailureSummary {
     pub(super) violation: Violation,
+    #[serde(deserialize_with = "batch::report::deserialize")]
     pub(super) report: Report,
     /// Its faults and its end, in the time of the spec.
     pub(super) fired: Vec<Fired>,
@@ -36,7 +39,7 @@ pub(super) struct FailureSummary {
 }
 
 /// A [`ThreadStall`] as plain data.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(super) struct Stall {
     pub(super) node: NodeId,
     pub(super) place: CodePlace,
@@ -79,5 +82,23 @@ impl FailureSummary {
 
     pub(super) fn fails_as(&self, other: &Self) -> bool {
         self.violation.signature == other.violation.signature && self.known == other.known
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use run::RunContext;
+
+    use super::*;
+    use crate::batch::tests::{assert_crosses_a_pipe, failing_spec};
+    use crate::registry::run_spec;
+
+    #[test]
+    fn summary_of_a_failure_crosses_a_pipe() {
+        let spec = failing_spec();
+        let summary = FailureSummary::of(&spec, run_spec(&spec, RunContext::default()), &[]);
+        let summary = summary.expect("the run should fail");
+        assert!(summary.report.transactions.is_some() && !summary.fired.is_empty(), "{summary:?}");
+        assert_crosses_a_pipe(&summary);
     }
 }

@@ -12,6 +12,7 @@ use run::limit::Ask;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
+use super::record::WholeRecord;
 use super::{RunRecord, Work};
 use crate::replay::SavedRun;
 use crate::scenario::{KnownFinding, Source};
@@ -58,15 +59,11 @@ pub fn serve(limits: fn(Option<Duration>, Option<u64>) -> Box<Ask<'static>>) -> 
         Question::Replay(source) => {
             serde_json::to_string(&Answer { seedbed_answer: SavedRun::record(source, spec) })
         }
-        Question::Record(known) => serde_json::to_string(&Answer {
-            seedbed_answer: RunRecord::once(
-                &spec,
-                &[],
-                &known,
-                Default::default(),
-                &mut limits(timeout, memory),
-            ),
-        }),
+        Question::Record(known) => {
+            let record =
+                RunRecord::once(&spec, &[], &known, Default::default(), &mut limits(timeout, memory));
+            serde_json::to_string(&Answer { seedbed_answer: WholeRecord::from(record) })
+        }
     };
     writeln!(io::stdout(), "\n{}", line?)
 }

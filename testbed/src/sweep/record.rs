@@ -92,7 +92,7 @@ pub struct RunRecord {
 }
 
 /// A record with the parts that its line in a file omits.
-#[derive(Debug)]
+#[derive(Debug, Serialize, Deserialize)]
 pub(super) struct WholeRecord {
     pub(super) record: RunRecord,
     violation: Option<Box<Violation>>,
@@ -140,7 +140,7 @@ impl RunRecord {
         let spec = scenario.spec(seed, work.bug)?;
         let known = scenario.known_findings();
         let run = |context| match work.ask_child(&spec, Question::Record(known.to_vec())) {
-            Some(answer) => answer.unwrap_or_else(Self::unfinished),
+            Some(answer) => answer.map_or_else(Self::unfinished, <Self as From<WholeRecord>>::from),
             None => Self::once(&spec, scenario.usual(), known, context, &mut limits()),
         };
         let mut context = RunContext::default();

@@ -6,7 +6,7 @@ use contract::Seed;
 use run::limit::Exceeded;
 
 use super::*;
-use crate::batch::tests::failing_scenario;
+use crate::batch::tests::{assert_crosses_a_pipe, failing_scenario};
 use crate::scenario::{Scenario, Seeds};
 use crate::shrink::InTurn;
 
@@ -80,10 +80,11 @@ fn first_seed_runs_twice_to_check_determinism() {
 }
 
 #[test]
-fn sweep_keeps_the_whole_violation() {
+fn record_crosses_a_pipe_and_its_sweep_keeps_the_whole_violation() {
     let work = Work::new(vec![failing_scenario()], Seeds::range(0, 1));
     let (task, record) = records(&work, None).remove(0);
     let violation = record.violation().cloned().expect("the run should fail");
+    assert_crosses_a_pipe(&record::WholeRecord::from(record.clone()));
     let mut sweep = Sweep::new(&work);
     sweep.add(task, &record);
     assert_eq!(sweep.findings().next().and_then(|it| it.details.violation.clone()), Some(violation));

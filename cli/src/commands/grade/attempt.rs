@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::PathBuf;
 
+use serde::{Deserialize, Serialize};
 use testbed::batch::RunLimits;
 use testbed::report::{Ending, FindingKind};
 use testbed::scenario::{Scenario, Seeds};
@@ -55,13 +56,14 @@ pub(super) struct SavedFailure {
 }
 
 /// A run that did not pass.
+#[derive(Serialize, Deserialize)]
 struct FailedRun {
     seed: Seed,
     ending: Ending,
     extent: RunExtent,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 enum RunExtent {
     /// A limit ended the run.
     Unfinished,
