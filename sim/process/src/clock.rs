@@ -1,8 +1,8 @@
 //! The clocks of a machine, and waits for them. Times are nanoseconds.
 
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::pin::Pin;
-use std::task::Context;
+use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
 use program::time::{Instant, Sleep, sleep};
@@ -74,6 +74,23 @@ impl Kernel {
     /// Sleeps until a time of [`Kernel::now`].
     pub(crate) fn sleep_until(&self, deadline: u64) -> Sleep {
         sleep(Duration::from_nanos(deadline.saturating_sub(machine_time())))
+    }
+
+    /// Waits until `ready` gives a value. Returns `None` at the deadline. It is for tasks that are no guest threads.
+    pub(crate) async fn wait_until<T>(
+        &self,
+        deadline: Option<Deadline>,
+        mut ready: impl FnMut(&Waker) -> Option<T>,
+    ) -> Option<T> {
+        let mut countdown = Countdown::default();
+        poll_fn(|context| {
+            let value = ready(context.waker());
+            if value.is_some() || deadline.is_some_and(|end| countdown.is_over(self, end, context)) {
+                return Poll::Ready(value);
+            }
+            Poll::Pending
+        })
+        .await
     }
 }
 

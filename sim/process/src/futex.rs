@@ -74,7 +74,12 @@ impl FutexQueue {
     pub(crate) fn wake(&self, thread: &Thread, key: &FutexKey, most: u32, bits: u32) -> u64 {
         let mut waiters = self.0.borrow_mut();
         let woken = waiters.extract_if(.., |waiter| waiter.bits & bits != 0 && waiter.waits_on(thread, key));
-        woken.take(most as usize).inspect(|waiter| waiter.thread.wake()).count() as u64
+        let mut count = 0;
+        for waiter in woken.take(most as usize) {
+            waiter.thread.task.wake();
+            count += 1;
+        }
+        count
     }
 
     pub(crate) fn requeue(&self, thread: &Thread, key: &FutexKey, most: u32, to: Ptr<u32>) -> u64 {

@@ -9,9 +9,7 @@ use std::task::Poll;
 
 use nix::errno::Errno;
 use program::Node;
-use program::time::Sleep;
 
-use crate::busy::BusyMeter;
 use crate::changes::Changes;
 use crate::code::CodeWatch;
 use crate::container::Container;
@@ -22,9 +20,9 @@ use crate::ipc::Ipc;
 use crate::limits::{Excess, FILE_BYTES_MAX, MEMORY_BYTES};
 use crate::mappings::Mappings;
 use crate::observer::{Observation, Observer};
-use crate::polling::PollingBrake;
 use crate::process::{INIT, Process};
 use crate::random::RandomStreams;
+use crate::scheduler::Scheduler;
 use crate::socket::Network;
 use crate::thread::Thread;
 use crate::trace::{self, CorePin, SharedPage, Tracee};
@@ -43,8 +41,7 @@ pub(crate) struct Kernel {
     pub(crate) mappings: Mappings,
     pub(crate) code: RefCell<CodeWatch>,
     pub(crate) futexes: FutexQueue,
-    pub(crate) busy: RefCell<BusyMeter>,
-    pub(crate) brake: PollingBrake,
+    pub(crate) scheduler: Scheduler,
     pub(crate) network: Network,
     pub(crate) ipc: Ipc,
     /// The cores that guests see. One thread runs at a time all the same.
@@ -93,8 +90,7 @@ impl Kernel {
             mappings: Mappings::default(),
             code: RefCell::default(),
             futexes: FutexQueue::default(),
-            busy: RefCell::default(),
-            brake: PollingBrake::default(),
+            scheduler: Scheduler::default(),
             network: Network::new(&hosts),
             ipc: Ipc::default(),
             cores: Cell::new(1),
@@ -117,11 +113,6 @@ impl Kernel {
         });
         drop(program::spawn(follow_clock_jumps(Rc::downgrade(&kernel))));
         Ok(kernel)
-    }
-
-    /// Sleeps for a number of nanoseconds that a thread draws.
-    pub(crate) fn delay(&self, thread: &Thread, nanos: std::ops::Range<u64>) -> Sleep {
-        self.sleep_until(self.now() + thread.random.delay(nanos))
     }
 
     /// An id for a new thread or process.
@@ -153,6 +144,13 @@ impl Kernel {
         self.threads.borrow().values().filter(|thread| thread.process.id == process.id).cloned().collect()
     }
 
+    /// Makes each waiting thread test its condition again.
+    pub(crate) fn wake_all_threads(&self) {
+        for thread in self.threads.borrow().values() {
+            thread.task.wake();
+        }
+    }
+
     /// The limit on memory or on files that the machine has passed.
     pub(crate) fn excess(&self) -> Option<Excess> {
         let threads = self.threads.borrow();
@@ -180,13 +178,16 @@ impl Kernel {
         if self.unchecked_work.get() >= 4096 {
             self.unchecked_work.set(0);
             (self.observer)(Observation::Progress);
-            self.excess().into_iter().for_each(|excess| self.halt(excess));
+            if let Some(excess) = self.excess() {
+                self.halt(excess);
+            }
         }
     }
 
     pub(crate) fn halt(&self, excess: Excess) {
         self.halted_by.update(|earlier| earlier.or(Some(excess)));
         self.kill_all();
+        assert!(self.threads.borrow().is_empty(), "a halt ends every thread of its machine");
         self.changes.announce();
     }
 }
@@ -198,7 +199,7 @@ async fn follow_clock_jumps(kernel: Weak<Kernel>) {
         let Some(kernel) = kernel.upgrade() else { return Poll::Ready(()) };
         if std::mem::replace(&mut has_waited, true) {
             kernel.clock_jumps.update(|count| count + 1);
-            kernel.threads.borrow().values().for_each(|thread| thread.wake());
+            kernel.wake_all_threads();
             kernel.changes.announce();
         }
         kernel.node.wake_at_clock_jump(context.waker());

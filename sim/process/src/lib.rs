@@ -23,7 +23,8 @@
 //! Linux::spawn → seccomp stop → calls/table.rs → a handler → program::net, SimFs or the clock
 //! ```
 //!
-//! Each guest thread is a task of its [machine](program::Node). So one thread runs at a time, and the seed decides which.
+//! Each guest thread is a task of its [machine](program::Node). One thread runs at a time, and the seed decides which.
+//! `scheduler/mod.rs` states the rules.
 //!
 //! 1. The task resumes the thread until its next call (`thread.rs`). Only a *native* call, such as `brk`, passes without a stop.
 //! 2. The call's row in `calls/table.rs` gives the types of its arguments, its effects on the disk, and its handler.
@@ -36,7 +37,7 @@
 //!
 //! A crash drops the machine's tasks, which kills its guests.
 //!
-//! Reading order: `linux.rs`, `thread.rs`, `calls/table.rs`, then `trace/` for the mechanism and `files/` for paths.
+//! Reading order: `linux.rs`, `thread.rs`, `scheduler/`, `calls/table.rs`, then `trace/` for the mechanism and `files/` for paths.
 //! Structures and error numbers are those of Linux 6.1 and its manual pages, section 2.
 
 #![cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -45,7 +46,6 @@ mod abi;
 mod accounts;
 mod aio;
 mod binary;
-mod busy;
 mod calls;
 mod changes;
 mod child;
@@ -71,12 +71,12 @@ mod linux;
 mod mappings;
 mod observer;
 mod pipe;
-mod polling;
 mod process;
 mod procfs;
 mod random;
 mod resources;
 mod ring;
+mod scheduler;
 mod signal;
 mod snapshot;
 mod socket;
@@ -85,7 +85,6 @@ mod timer;
 mod trace;
 
 pub use binary::CodeSite;
-pub use busy::guest_cpu_time;
 pub use changes::Changes;
 pub use child::{Child, Input, Output};
 pub use command::{Command, StartError, StopSignal};
@@ -96,5 +95,6 @@ pub use limits::Excess;
 pub use linux::{LINUX_VERSION, Linux, check_tracing};
 pub use observer::{Observation, Observer};
 pub use process::Exit;
+pub use scheduler::guest_cpu_time;
 pub use snapshot::MachineSnapshot;
 pub use trace::{can_hide_rdrand, cpu_model, missing_cpu_features};

@@ -19,12 +19,12 @@ impl Kernel {
     pub(crate) fn signal_thread(&self, thread: &Thread, signal: Signal) {
         if self.prepare_signal(&thread.process, signal.number) {
             thread.signals.add(signal);
-            thread.wake();
+            thread.task.wake();
         }
     }
 
     fn wake_threads(&self, process: &Process) {
-        self.threads_of(process).iter().for_each(|thread| thread.wake());
+        self.threads_of(process).iter().for_each(|thread| thread.task.wake());
     }
 
     /// Gives a signal the effects that need no delivery (`prepare_signal` in `kernel/signal.c`). Returns whether it
@@ -158,7 +158,7 @@ impl Kernel {
         self.threads.borrow_mut().remove(&thread.id);
         self.futexes.cancel(thread.id);
         self.lock_waits.end(thread.id);
-        thread.end();
+        self.scheduler.end(&thread.task);
         // Its requests to an io_uring end too.
         self.changes.announce();
     }

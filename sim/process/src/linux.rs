@@ -103,23 +103,22 @@ impl Linux {
 
     /// See [`WorldSettings::poll_slack`](sim::config::WorldSettings::poll_slack).
     pub fn set_poll_slack(&self, slack: Duration) {
-        self.0.brake.slack.set(slack.as_nanos() as u64);
+        self.0.scheduler.set_poll_slack(slack);
     }
 
     /// Lets threads stall by a rule, until [`end_stalls`](Self::end_stalls) gets its `id`. `key` decides its draws.
     pub fn begin_stalls(&self, id: u32, rule: StallRule, key: u64) {
-        self.0.code.borrow_mut().begin_stalls(id, rule, key);
+        self.0.scheduler.begin_stalls(id, rule, key);
     }
 
     /// Ends a rule and its stalls.
     pub fn end_stalls(&self, id: u32) {
-        self.0.code.borrow_mut().end_stalls(id);
-        self.0.threads.borrow().values().for_each(|thread| thread.wake());
+        self.0.scheduler.end_stalls(&self.0, id);
     }
 
     /// Lets other threads run while one turns in this loop.
     pub fn yield_in(&self, busy: BusyLoop) {
-        self.0.code.borrow_mut().add_loop(busy);
+        self.0.scheduler.add_loop(busy);
     }
 
     /// Notes there which functions run. That does not affect the run.

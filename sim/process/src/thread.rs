@@ -1,34 +1,20 @@
 //! A guest thread, and the task that drives it.
 
 use std::cell::{Cell, RefCell};
-use std::future::{Future, poll_fn};
-use std::ops::Range;
 use std::pin::pin;
 use std::rc::Rc;
-use std::task::{Poll, Waker};
-use std::time::Duration;
 
 use nix::libc;
 
 use crate::calls;
-use crate::code::{Interruption, Slice, Visit};
 use crate::gap::Gap;
 use crate::kernel::Kernel;
-use crate::limits::{Excess, SPIN_MAX};
 use crate::observer::{Observation, Observer};
 use crate::process::{Exit, Process};
 use crate::random::RandomStreams;
+use crate::scheduler::{Request, Task};
 use crate::signal::{Disposition, PendingSignals, Signal, bit};
-use crate::trace::{FIRST_READ_NANOS, Stop, Tracee, WATCHDOG_PERIOD};
-
-/// The nanoseconds that a call takes. Computing is free, so these draws decide which thread runs next.
-pub(crate) const CALL_NANOS: Range<u64> = 500..1_500;
-/// The nanoseconds from the wake-up of a thread until it runs.
-pub(crate) const WAKE_NANOS: Range<u64> = 2_000..42_000;
-/// The first pause of a thread that waits in a loop. Each further one is half as long as the wait so far.
-const SPIN_PAUSE_MIN: Duration = Duration::from_micros(20);
-/// The longest such pause. It bounds the time by which the thread notices the end of its wait too late.
-const SPIN_PAUSE_MAX: Duration = Duration::from_millis(10);
+use crate::trace::{FIRST_READ_NANOS, Tracee};
 
 /// The length of a thread's name, without its final zero (`TASK_COMM_LEN`).
 pub(crate) const NAME_BYTES_MAX: usize = 15;
@@ -51,6 +37,7 @@ pub(crate) struct Thread {
     pub(crate) tracee: Rc<Tracee>,
     pub(crate) name: Rc<RefCell<Vec<u8>>>,
     pub(crate) random: RandomStreams,
+    pub(crate) task: Task,
     pub(crate) scheduling: RefCell<Scheduling>,
     /// See [`Process::cpu_nanos`].
     pub(crate) cpu_nanos: Rc<Cell<u64>>,
@@ -61,18 +48,8 @@ pub(crate) struct Thread {
     pub(crate) signals: PendingSignals,
     /// The address of the word that is cleared and woken when the thread ends, or 0.
     pub(crate) clear_at_exit: Cell<u64>,
-    /// The first thread of a process has exited, while others still run.
-    pub(crate) is_zombie: Cell<bool>,
-    /// Whether its call waits for an event.
-    pub(crate) is_waiting: Cell<bool>,
-    /// How many of its latest calls were polls that found nothing and were not to wait.
-    pub(crate) empty_polls: Cell<u32>,
-    /// How many tiny sleeps it has had since its latest call that was no sleep, futex or wait for events.
-    pub(crate) naps: Cell<u32>,
     /// The probe that has failed in its latest call.
     pub(crate) failed_probe: Cell<Option<Gap>>,
-    has_ended: Cell<bool>,
-    waker: RefCell<Option<Waker>>,
 }
 
 impl Thread {
@@ -90,35 +67,23 @@ impl Thread {
             process,
             tracee,
             random,
+            task: Task::new(id),
             scheduling: RefCell::default(),
             cpu_nanos: Rc::default(),
             read_nanos: Cell::new(FIRST_READ_NANOS),
             robust_list: Cell::new(0),
             signals: PendingSignals::default(),
             clear_at_exit: Cell::new(0),
-            is_zombie: Cell::new(false),
-            is_waiting: Cell::new(false),
-            empty_polls: Cell::new(0),
-            naps: Cell::new(0),
             failed_probe: Cell::new(None),
-            has_ended: Cell::new(false),
-            waker: RefCell::default(),
         });
-        kernel.threads.borrow_mut().insert(id, Rc::clone(&thread));
+        let namesake = kernel.threads.borrow_mut().insert(id, Rc::clone(&thread));
+        assert!(namesake.is_none(), "no two live threads have the id {id}");
         kernel.processes.borrow_mut().insert(thread.process.id, Rc::clone(&thread.process));
         let kernel = Rc::clone(kernel);
         let this = Rc::clone(&thread);
         drop(program::spawn(async move {
-            let mut running = pin!(this.run(&kernel));
-            let exit = poll_fn(|context| {
-                // Another thread may end this one in the middle of any call.
-                if this.has_ended.get() {
-                    return Poll::Ready(None);
-                }
-                this.waker.borrow_mut().get_or_insert_with(|| context.waker().clone());
-                running.as_mut().poll(context)
-            });
-            if let Some(exit) = exit.await {
+            let work = pin!(this.run(&kernel));
+            if let Some(exit) = this.task.drive(work).await {
                 kernel.end_process(&this.process, exit);
             }
         }));
@@ -127,12 +92,12 @@ impl Thread {
 
     /// Returns how the process must end, or `None` once only this thread has ended.
     async fn run(self: &Rc<Self>, kernel: &Rc<Kernel>) -> Option<Exit> {
-        kernel.delay(self, WAKE_NANOS).await;
+        let scheduler = &kernel.scheduler;
+        scheduler.admit(kernel, self).await;
+        // The signal of a fault whose handler runs next, or 0.
         let mut fault = 0;
-        // How long the thread has waited in a loop without system calls.
-        let mut parked = Duration::ZERO;
-        let mut spins = false;
-        while !self.has_ended.get() {
+        while !self.task.has_ended() {
+            // A thread resumes with one signal at most.
             if fault == 0
                 && self.tracee.sent_signal().is_none()
                 && let Err(exit) = self.deliver_signal(kernel, None)
@@ -140,93 +105,33 @@ impl Thread {
                 return Some(exit);
             }
             if self.process.is_stopped.get() {
-                poll_fn(|_| if self.process.is_stopped.get() { Poll::Pending } else { Poll::Ready(()) })
-                    .await;
+                scheduler.wait_until_continued(self).await;
                 continue;
             }
-            let waited = std::mem::take(&mut parked);
-            let computed =
-                kernel.with_clocks(self, || self.compute(kernel, std::mem::take(&mut fault), spins));
-            spins = matches!(computed, Ok(Interruption::Stop(Stop::Spin(_))));
-            let stop = match computed {
-                Ok(Interruption::Stop(stop)) => stop,
-                Ok(Interruption::Loop(address)) => Stop::Spin(address),
-                Ok(Interruption::Stall(stall)) => {
-                    stall.sleep(kernel, self).await;
-                    continue;
-                }
-                Err(_) => {
-                    kernel.halt(Excess::ProcessLost);
-                    continue;
-                }
+            let Some(request) = scheduler.run(kernel, self, std::mem::take(&mut fault)).await else {
+                continue;
             };
-            // Only another thread can end a wait in a loop. But ordinary code may pass the place of a busy loop too.
-            let has_peers = kernel.threads.borrow().len() > 1;
-            match stop {
-                Stop::Call { .. } if kernel.busy.borrow().is_exceeded() => {
-                    kernel.halt(Excess::Busy { thread: self.id })
-                }
-                Stop::Call { number, arguments } => {
+            match request {
+                Request::Call { number, arguments } => {
                     calls::answer(kernel, self, number, arguments).await;
+                    scheduler.end_call(self);
                     kernel.count_work(0);
                 }
-                Stop::Fault(libc::SIGSEGV) if kernel.mappings.admit_store(self) == Ok(true) => {}
-                // A fault is fatal unless a handler can run at once.
-                Stop::Fault(signal) if self.can_handle(signal) => {
+                Request::Fault(signal) => {
+                    // We protect the pages of mapped files to notice stores. The guest must not see those faults.
+                    if signal == libc::SIGSEGV && kernel.mappings.admit_store(self) == Ok(true) {
+                        continue;
+                    }
+                    // A fault is fatal unless a handler can run at once.
+                    if !self.can_handle(signal) {
+                        return Some(Exit::Signal(signal));
+                    }
                     self.reset_one_time_handler(signal);
                     fault = signal;
-                }
-                Stop::Fault(signal) => return Some(Exit::Signal(signal)),
-                Stop::Spin(_) if waited < SPIN_MAX && (has_peers || !spins) => {
-                    let pause = (waited / 2).clamp(SPIN_PAUSE_MIN, SPIN_PAUSE_MAX);
-                    parked = waited + pause;
-                    program::time::sleep(pause).await;
-                }
-                Stop::Spin(address) => {
-                    kernel.report_loop(self, &[address], false);
-                    kernel.halt(Excess::Spin { thread: self.id, address });
-                }
-                Stop::Watchdog(address) => {
-                    let excess = kernel.excess().unwrap_or_else(|| {
-                        let repeated = self.tracee.repeated_instructions().unwrap_or_default();
-                        kernel.report_loop(self, &repeated, has_peers);
-                        Excess::Spin { thread: self.id, address }
-                    });
-                    kernel.halt(excess);
                 }
             }
         }
         None
-    }
-
-    /// Runs the guest's code. The watchdog's stop is returned only if the thread has passed a limit.
-    fn compute(&self, kernel: &Kernel, mut fault: i32, spins: bool) -> nix::Result<Interruption> {
-        let mut slice = Slice::begin(kernel, self, fault)?;
-        let mut computed = Duration::ZERO;
-        // The stop to which single steps have led.
-        let mut reached = if spins { self.tracee.retry()? } else { None };
-        let interruption = loop {
-            match reached.take().map_or_else(|| self.tracee.run(std::mem::take(&mut fault)), Ok)? {
-                Stop::Watchdog(_) if computed < SPIN_MAX && kernel.excess().is_none() => {
-                    // The first stop may come at once. After that, examinations get rarer, so that they slow no
-                    // computation much.
-                    if (computed.as_millis() / WATCHDOG_PERIOD.as_millis()).is_power_of_two() {
-                        reached = self.tracee.park()?;
-                    }
-                    computed += WATCHDOG_PERIOD;
-                }
-                Stop::Fault(libc::SIGTRAP) => match slice.on_trap()? {
-                    Visit::Passes(next) => reached = next,
-                    Visit::Ends(interruption) => break interruption,
-                },
-                stop => break Interruption::Stop(stop),
-            }
-        };
-        // A spin lock uses CPU time until it is recognised, but that is no work of the guest.
-        if !computed.is_zero() && !matches!(interruption, Interruption::Stop(Stop::Spin(_))) {
-            kernel.busy.borrow_mut().add(computed, kernel.now());
-        }
-        Ok(interruption)
     }
 
     pub(crate) fn charge(&self, nanos: u64) {
@@ -274,7 +179,10 @@ impl Thread {
     pub(crate) fn due_signal(&self, kernel: &Kernel, mask: Option<u64>) -> Option<i32> {
         while self.pending_signals() != 0 && !self.process.is_stopped.get() {
             let open = self.pending_signals() & !mask.unwrap_or_else(|| self.tracee.blocked_signals());
-            let number = (open != 0).then(|| open.trailing_zeros() as i32 + 1)?;
+            if open == 0 {
+                return None;
+            }
+            let number = open.trailing_zeros() as i32 + 1;
             match self.process.action(number).disposition(number) {
                 Disposition::Handle | Disposition::Terminate => return Some(number),
                 Disposition::Stop => kernel.stop_process(&self.process, number),
@@ -299,19 +207,5 @@ impl Thread {
         // This fails only if the process has died, which the next resumption reports.
         let _ = self.tracee.send_signal(signal.number, signal.record());
         Ok(())
-    }
-
-    /// Makes a waiting call test its condition again.
-    pub(crate) fn wake(&self) {
-        self.waker.borrow().iter().for_each(Waker::wake_by_ref);
-    }
-
-    pub(crate) fn has_ended(&self) -> bool {
-        self.has_ended.get()
-    }
-
-    pub(crate) fn end(&self) {
-        self.has_ended.set(true);
-        self.waker.take().into_iter().for_each(Waker::wake);
     }
 }

@@ -16,7 +16,6 @@ use super::{Call, Exception, Reply, never_restart};
 use crate::abi::{PAGE_BYTES, Ptr, Span};
 use crate::aio::{AioContext, AioEvent, AioRequest, AioWork};
 use crate::descriptor::Object;
-use crate::thread::CALL_NANOS;
 
 /// The default of `fs.aio-max-nr`.
 const EVENTS_MAX: u32 = 65_536;
@@ -92,7 +91,7 @@ impl Call<'_> {
             match request {
                 Ok(request) => {
                     // A fault that waits for the request strikes before it.
-                    self.kernel.delay(self.thread, CALL_NANOS).await;
+                    self.kernel.scheduler.split_call(self.kernel, self.thread).await;
                     context.submit(self.kernel, &self.thread.process, request);
                 }
                 Err(_) if index > 0 => return Ok(index),

@@ -8,7 +8,6 @@ use super::{Call, Exception, Reply, never_restart};
 use crate::abi::{Ptr, Span, Timespec};
 use crate::clock::Deadline;
 use crate::futex::{FutexKey, RobustList};
-use crate::polling::POLLING_NAPS;
 
 const ANY_BITS: u32 = u32::MAX;
 
@@ -44,9 +43,7 @@ impl Call<'_> {
                 self.wait_on_futex(key, third, self.duration(timeout)?.map(on_clock)).await
             }
             libc::FUTEX_WAKE => {
-                if self.thread.naps.get() >= POLLING_NAPS {
-                    self.kernel.brake.hand_over();
-                }
+                self.kernel.scheduler.note_futex_wake(self.thread);
                 Ok(wake(&key, value, ANY_BITS))
             }
             libc::FUTEX_WAKE_BITSET => Ok(wake(&key, value, third)),

@@ -13,7 +13,6 @@ use crate::descriptor::{COUNTER_MAX, Counter, Description, Object, TimerFile};
 use crate::files::{OpenFile, WritePosition};
 use crate::observer::Observation;
 use crate::signal::Signal;
-use crate::thread::CALL_NANOS;
 
 /// The size of the disk's sectors. Under `O_DIRECT`, each offset, length and address must be a multiple (open(2)).
 pub(super) const DIRECT_ALIGNMENT: u64 = 512;
@@ -79,7 +78,7 @@ impl Call<'_> {
     }
 
     pub(super) fn gather(&self, vectors: &[Span]) -> nix::Result<Vec<u8>> {
-        self.kernel.busy.borrow_mut().note_transfer();
+        self.kernel.scheduler.note_transfer();
         let mut bytes = Vec::new();
         let total = Span::total_len(vectors);
         for Span { address, len } in vectors {
@@ -90,7 +89,7 @@ impl Call<'_> {
 
     /// Spreads bytes over the buffers, and returns their number.
     pub(super) fn scatter(&self, vectors: &[Span], bytes: &[u8]) -> Reply {
-        self.kernel.busy.borrow_mut().note_transfer();
+        self.kernel.scheduler.note_transfer();
         Ok(Span::spread(vectors, bytes, |address, part| self.write_memory(address, part))?)
     }
 
@@ -216,7 +215,7 @@ impl Call<'_> {
         if let Some((stored, scope)) = file.stored().zip(sync_scope(flags)).filter(|_| len > 0) {
             // A fault that waits for a sync strikes between the two halves of the call.
             self.announce_entry(FileCall::Sync, &file.entry);
-            self.kernel.delay(self.thread, CALL_NANOS).await;
+            self.kernel.scheduler.split_call(self.kernel, self.thread).await;
             // Only the written range is synced (`generic_write_sync` in `include/linux/fs.h`).
             self.kernel.sync_range(stored, written, scope).await?;
         }

@@ -39,9 +39,8 @@ mod waits;
 
 use std::cell::{Cell, RefCell};
 use std::ffi::OsString;
-use std::future::poll_fn;
 use std::rc::Rc;
-use std::task::Poll;
+use std::task::Waker;
 
 use bytemuck::Pod;
 use nix::errno::Errno;
@@ -53,15 +52,16 @@ pub(crate) use self::filter::FILTER;
 use self::row::{Mark, Status};
 pub(crate) use self::strace::name as call_name;
 use crate::abi::Ptr;
-use crate::clock::{Countdown, Deadline};
+use crate::clock::Deadline;
 use crate::descriptor::{Description, Object};
 use crate::files::Caller;
 use crate::gap::{Feature, Gap};
 use crate::kernel::Kernel;
 use crate::observer::Observation;
 use crate::pipe::unless_blocked;
+use crate::scheduler::Interrupted;
 use crate::signal::SignalSet;
-use crate::thread::{CALL_NANOS, Thread, WAKE_NANOS};
+use crate::thread::Thread;
 use crate::trace::{FIRST_READ_NANOS, Tracee};
 
 /// Why a call has no plain result.
@@ -123,14 +123,12 @@ struct Call<'a> {
     mask: Cell<Option<(SignalSet, Ptr<SignalSet>)>>,
     /// The strings that it has read, by their addresses. A trace needs them after `execve` has replaced the memory.
     texts: RefCell<Vec<(u64, OsString)>>,
-    /// See [`Thread::empty_polls`]. Only another such poll passes the count on.
-    empty_polls: u32,
 }
 
 /// Answers a thread's call, and records it.
 pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64, arguments: [u64; 6]) {
-    let mut call = Call::new(kernel, thread, Origin::Thread);
-    call.empty_polls = thread.empty_polls.take();
+    let call = Call::new(kernel, thread, Origin::Thread);
+    let scheduler = &kernel.scheduler;
     let known = Sysno::new(number as usize);
     let row = known.and_then(table::row);
     if let Some(known) = known
@@ -148,24 +146,19 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
         table::announce(&call, known, &arguments);
     }
     let is_idle = marks.contains(&Mark::Idle);
-    if !is_idle {
-        thread.naps.set(0);
-    }
     if !marks.contains(&Mark::ReadsClock) {
         thread.read_nanos.set(FIRST_READ_NANOS);
     }
-    let nanos = thread.random.delay(CALL_NANOS);
-    thread.charge(nanos);
-    kernel.sleep_until(kernel.now() + nanos).await;
+    scheduler.begin_call(kernel, thread, is_idle).await;
     let reply = match known {
-        Some(known) => kernel.brake.watch(!is_idle, table::dispatch(&call, known, &arguments)).await,
+        Some(known) => scheduler.watch_call(is_idle, table::dispatch(&call, known, &arguments)).await,
         None => Err(Exception::Unsupported(None)),
     };
     if !is_idle && matches!(reply, Err(Exception::Error(Errno::EAGAIN))) {
-        call.count_as_empty_poll().await;
+        scheduler.slow_retry(kernel, thread).await;
     }
     let (result, repeats) = match reply {
-        _ if thread.has_ended() => (None, false),
+        _ if thread.task.has_ended() => (None, false),
         Ok(result) => (Some(Ok(result)), false),
         Err(Exception::Error(Errno::EMFILE)) if call.has_free_descriptor() => {
             (Some(call.lacks(Feature::HostDescriptors, Errno::EMFILE)), false)
@@ -192,7 +185,7 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
     kernel.node.note(&[thread.id as u64, number, digested.unwrap_or(0)], || {
         call.describe(number, arguments, result)
     });
-    if !is_idle && kernel.code.borrow().holds_thread() {
+    if !is_idle && scheduler.holds_thread() {
         (kernel.observer)(Observation::CallDuringHold(&call.describe(number, arguments, result)));
     }
     // These fail only if the process has died, which the next resumption reports.
@@ -229,7 +222,6 @@ impl<'a> Call<'a> {
             tracee: &thread.tracee,
             mask: Cell::new(None),
             texts: RefCell::default(),
-            empty_polls: 0,
         }
     }
 
@@ -257,7 +249,7 @@ impl<'a> Call<'a> {
     /// Leaves the call to the real kernel. Breakpoints depend on the memory map and the signal mask. So a call that
     /// changes those cannot wait until the thread resumes, if the process may have any.
     fn run_natively(&self) -> Reply {
-        if self.kernel.code.borrow().concerns(&self.thread.process.space().borrow()) {
+        if self.kernel.may_have_breakpoints(&self.thread.process) {
             self.tracee.complete()?;
         }
         Err(Exception::Native)
@@ -351,56 +343,28 @@ impl<'a> Call<'a> {
         mut ready: impl FnMut() -> Option<T>,
     ) -> Result<Option<T>, Exception> {
         self.wait_alone(deadline.map(Deadline::Monotonic), |waker| {
-            ready().or_else(|| {
+            let value = ready();
+            if value.is_none() {
                 self.kernel.changes.subscribe(waker);
-                None
-            })
+            }
+            value
         })
         .await
     }
 
-    /// Like [`Call::wait`], but only [`Thread::wake`] and the waker repeat the test.
+    /// Like [`Call::wait`], but only a wake-up of the thread and the waker repeat the test.
     async fn wait_alone<T>(
         &self,
         deadline: Option<Deadline>,
-        mut ready: impl FnMut(&std::task::Waker) -> Option<T>,
+        ready: impl FnMut(&Waker) -> Option<T>,
     ) -> Result<Option<T>, Exception> {
-        let mut countdown = Countdown::default();
-        let mut has_slept = false;
-        let is_of_thread = self.is_of_thread();
-        let is_stopped = || is_of_thread && self.thread.process.is_stopped.get();
-        let value = poll_fn(|context| {
-            // A stopped process must take no data and no connection from others.
-            if !is_stopped()
-                && let Some(value) = ready(context.waker())
-            {
-                return Poll::Ready(Ok(Some(value)));
-            }
-            if is_of_thread
-                && self.thread.due_signal(self.kernel, self.mask.get().map(|(mask, _)| mask)).is_some()
-            {
-                return Poll::Ready(Err(Exception::Restart));
-            }
-            if !is_stopped()
-                && deadline.is_some_and(|deadline| countdown.is_over(self.kernel, deadline, context))
-            {
-                return Poll::Ready(Ok(None));
-            }
-            if is_of_thread {
-                has_slept = true;
-                self.thread.is_waiting.set(true);
-            }
-            Poll::Pending
-        })
-        .await;
-        if has_slept {
-            self.thread.is_waiting.set(false);
+        // A request of an io_uring blocks no thread, and no signal interrupts it.
+        if !self.is_of_thread() {
+            return Ok(self.kernel.wait_until(deadline, ready).await);
         }
-        let value = value?;
-        if has_slept && value.is_some() {
-            self.kernel.delay(self.thread, WAKE_NANOS).await;
-        }
-        Ok(value)
+        let mask = self.mask.get().map(|(mask, _)| mask);
+        let waited = self.kernel.scheduler.wait(self.kernel, self.thread, mask, deadline, ready).await;
+        waited.map_err(|Interrupted| Exception::Restart)
     }
 
     /// Repeats an operation while it fails with `EAGAIN`, for as long as the call may wait.

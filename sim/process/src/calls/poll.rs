@@ -10,11 +10,6 @@ use crate::abi::{Ptr, TimeStruct};
 use crate::descriptor::Object;
 use crate::epoll::{Epoll, EpollEvent};
 
-/// After this many empty polls in a row, a thread counts as busy waiting.
-const BUSY_POLLS: u32 = 32;
-/// The nanoseconds for which each further one may wait.
-const BUSY_WAIT_NANOS: u64 = 1_000_000;
-
 /// `struct pollfd` of `include/uapi/asm-generic/poll.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
@@ -26,30 +21,20 @@ pub(super) struct PollFd {
 const _: () = assert!(size_of::<PollFd>() == size_of::<libc::pollfd>());
 
 impl Call<'_> {
-    /// A busy loop would take a million calls for each simulated second. So its polls wait a little, as if the thread
-    /// had lost its core. An event still ends that wait at once.
     async fn wait_for_events<T>(
         &self,
         deadline: Option<u64>,
         ready: impl FnMut() -> Option<T>,
     ) -> Result<Option<T>, Exception> {
-        let now = self.kernel.now();
-        let is_instant = deadline.is_some_and(|deadline| deadline <= now);
+        let scheduler = &self.kernel.scheduler;
+        let is_instant = deadline.is_some_and(|deadline| deadline <= self.kernel.now());
         let deadline =
-            if is_instant && self.empty_polls >= BUSY_POLLS { Some(now + BUSY_WAIT_NANOS) } else { deadline };
+            if is_instant { Some(scheduler.deadline_of_poll(self.kernel, self.thread)) } else { deadline };
         let events = self.wait(deadline, ready).await.map_err(never_restart)?;
         if is_instant && events.is_none() {
-            self.thread.empty_polls.set(self.empty_polls.saturating_add(1));
+            scheduler.note_empty_poll(self.thread);
         }
         Ok(events)
-    }
-
-    /// A call that fails with `EAGAIN` is an empty poll too. PostgreSQL repeats such a read until its standby answers.
-    pub(super) async fn count_as_empty_poll(&self) {
-        if self.empty_polls >= BUSY_POLLS {
-            self.kernel.sleep_until(self.kernel.now() + BUSY_WAIT_NANOS).await;
-        }
-        self.thread.empty_polls.set(self.empty_polls.saturating_add(1));
     }
 
     pub(super) fn epoll_create(&self, flags: Flags) -> Reply {

@@ -1,6 +1,5 @@
 //! Calls that create, group and end threads and processes.
 
-use std::future::pending;
 use std::rc::Rc;
 
 use nix::errno::Errno;
@@ -12,6 +11,7 @@ use crate::abi::Ptr;
 use crate::descriptor::Object;
 use crate::limits::{Excess, THREADS_MAX};
 use crate::process::{Exit, Process};
+use crate::scheduler::State;
 use crate::signal::SIGNAL_MAX;
 use crate::thread::Thread;
 
@@ -101,15 +101,14 @@ impl Call<'_> {
     pub(super) async fn exit_thread(&self, status: i32) -> Reply {
         let kernel = self.kernel;
         let thread = self.thread;
-        let others = kernel.threads_of(&thread.process).into_iter().filter(|other| other.id != thread.id);
-        if others.into_iter().all(|other| other.is_zombie.get()) {
+        let mut others = kernel.threads_of(&thread.process).into_iter().filter(|other| other.id != thread.id);
+        if others.all(|other| other.task.state() == State::Zombie) {
             return self.exit_process(status);
         }
         kernel.release_thread(thread);
         // The real kernel reports the end of a process's first thread only with the last, so that thread just stays.
         if thread.id == thread.process.id {
-            thread.is_zombie.set(true);
-            return pending().await;
+            kernel.scheduler.keep_as_zombie(thread).await;
         }
         thread.tracee.exit();
         kernel.forget(thread);

@@ -131,9 +131,8 @@ impl Call<'_> {
         Ok(0)
     }
 
-    /// Lets the other threads run for a moment.
     pub(super) async fn yield_now(&self) -> Reply {
-        self.kernel.delay(self.thread, 2_000..8_000).await;
+        self.kernel.scheduler.yield_now(self.kernel, self.thread).await;
         Ok(0)
     }
 }

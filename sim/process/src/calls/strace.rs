@@ -63,7 +63,7 @@ impl FinishedCall<'_> {
 
     /// A dead thread's number may belong to a stranger, so its memory must not be read.
     fn alive(&self) -> Option<&Call<'_>> {
-        (!self.call.thread.has_ended()).then_some(self.call)
+        (!self.call.thread.task.has_ended()).then_some(self.call)
     }
 
     pub(super) fn load<T: Pod>(&self, pointer: Ptr<T>) -> Option<T> {

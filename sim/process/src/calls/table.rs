@@ -15,7 +15,7 @@
 //! |---|---|
 //! | `announced Effect(target)` | It has this [effect](FileCall) on a [file](super::disk::Target), and a fault can wait for it. `if flags has FLAG` may follow. |
 //! | `native if flags has FLAG and range is small` | With this flag and less than 2 MiB, it is native. |
-//! | `idle` | Runtimes make it when they have no work. See [`crate::polling`]. |
+//! | `idle` | Runtimes make it when they have no work. See [`crate::scheduler`]. |
 //! | `reads clock` | It only reads a clock, so the [steps](crate::trace::FIRST_READ_NANOS) of such reads keep growing. |
 //! | `undigested` | The digest leaves out its result: an address or the size of a listing. An unrelated file beside a script changes both. |
 //!

@@ -1,17 +1,15 @@
 //! Clocks and sleeps. Times are nanoseconds, and a plain deadline is a time of the monotonic clock.
 
 use std::rc::Rc;
-use std::task::Waker;
 
 use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
 use super::arguments::{Clock, Flags, Millis, Pid};
-use super::{Call, Exception, Reply};
+use super::{Call, Reply};
 use crate::abi::{Ptr, SECOND, TimeStruct, Timespec, Timeval};
 use crate::clock::Deadline;
-use crate::polling::POLLING_NAPS;
 use crate::timer::TimeSource;
 
 /// Linux lets a sleep end this much later (prctl(2), `PR_SET_TIMERSLACK`).
@@ -99,13 +97,11 @@ impl Call<'_> {
             TimeSource::Wall if is_absolute => Deadline::Wall(end + SLACK),
             _ => Deadline::Monotonic(end + SLACK),
         };
-        let is_nap = !is_absolute && time <= SLACK;
-        let naps =
-            self.thread.naps.replace(if is_nap { self.thread.naps.get().saturating_add(1) } else { 0 });
-        let slept = if is_nap && naps >= POLLING_NAPS && self.kernel.brake.slack.get() > 0 {
-            self.braked_nap(time).await
+        let scheduler = &self.kernel.scheduler;
+        let slept = if !is_absolute && time <= SLACK {
+            scheduler.nap(self.kernel, self.thread, time + SLACK).await
         } else {
-            self.sleep_until(deadline).await
+            scheduler.sleep(self.kernel, self.thread, deadline).await
         };
         if slept.is_ok() {
             return Ok(0);
@@ -114,26 +110,5 @@ impl Call<'_> {
             self.put_time(remainder, end.saturating_sub(self.kernel.now()))?;
         }
         Err(Errno::EINTR.into())
-    }
-
-    async fn sleep_until(&self, deadline: Deadline) -> Result<(), Exception> {
-        self.wait_alone(Some(deadline), |_| None::<()>).await.map(drop)
-    }
-
-    /// Sleeps until the slack is used up, or until a call has been blocked for a whole nap.
-    async fn braked_nap(&self, time: u64) -> Result<(), Exception> {
-        let brake = &self.kernel.brake;
-        let end = self.kernel.now() + time + SLACK + brake.slack.get();
-        let release = |waker: &Waker| {
-            brake.subscribe(waker);
-            brake.is_released().then_some(())
-        };
-        while self.wait_alone(Some(Deadline::Monotonic(end)), release).await?.is_some() {
-            self.sleep_until(Deadline::Monotonic(self.kernel.now() + time + SLACK)).await?;
-            if brake.is_released() {
-                break;
-            }
-        }
-        Ok(())
     }
 }

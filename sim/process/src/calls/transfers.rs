@@ -58,7 +58,7 @@ impl Call<'_> {
 
     /// Writes as `write` would.
     async fn deliver(&self, to: &Side, bytes: Vec<u8>, patience: Patience) -> Reply {
-        self.kernel.busy.borrow_mut().note_transfer();
+        self.kernel.scheduler.note_transfer();
         match &to.description.object {
             Object::File(file) => {
                 let offset = if to.offset.is_null() { None } else { Some(self.offset_in(to, file)?) };

@@ -29,16 +29,16 @@ const RUNTIME_LIBRARIES: &[&str] = &[
 
 /// An instruction of one of the machine's files.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Point {
+pub(crate) struct Point {
     /// The index depends on when the machine began to look, so it must not affect the run.
-    pub(super) file: usize,
-    pub(super) address: u64,
+    pub(crate) file: usize,
+    pub(crate) address: u64,
 }
 
-pub(super) struct CodeFile {
+pub(crate) struct CodeFile {
     /// See [`CodePlace::file`].
-    pub(super) path: String,
-    pub(super) binary: Arc<Binary>,
+    pub(crate) path: String,
+    pub(crate) binary: Arc<Binary>,
     /// The addresses of all requests so far. Each mapping knows how many of them it has seen.
     pub(super) requests: Vec<u64>,
     /// The name and the inode of its regions.
@@ -46,17 +46,17 @@ pub(super) struct CodeFile {
 }
 
 impl CodeFile {
-    pub(super) fn is_runtime_library(&self) -> bool {
+    pub(crate) fn is_runtime_library(&self) -> bool {
         let name = self.path.rsplit('/').next().unwrap_or_default();
         name.contains(".so") && RUNTIME_LIBRARIES.iter().any(|prefix| name.starts_with(prefix))
     }
 }
 
 #[derive(Default)]
-pub(super) struct CodeFiles(Vec<CodeFile>);
+pub(crate) struct CodeFiles(Vec<CodeFile>);
 
 impl CodeFiles {
-    pub(super) fn len(&self) -> usize {
+    pub(crate) fn len(&self) -> usize {
         self.0.len()
     }
 
@@ -73,15 +73,15 @@ impl CodeFiles {
         Some(Point { file, address })
     }
 
-    pub(super) fn request(&mut self, point: Point) {
+    pub(crate) fn request(&mut self, point: Point) {
         self.0[point.file].requests.push(point.address);
     }
 
-    pub(super) fn place(&self, point: Point) -> CodePlace {
+    pub(crate) fn place(&self, point: Point) -> CodePlace {
         CodePlace::new(&self[point.file].path, point.address)
     }
 
-    pub(super) fn site(&self, point: Point) -> CodeSite {
+    pub(crate) fn site(&self, point: Point) -> CodeSite {
         CodeSite { place: self.place(point), binary: Arc::clone(&self[point.file].binary) }
     }
 }

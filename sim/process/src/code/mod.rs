@@ -1,12 +1,11 @@
 //! Stops guests between their system calls, with breakpoints in their code.
 //!
-//! A *point* is an instruction of a file. Three users ask for points:
+//! A *point* is an instruction of a file. Two users ask for points:
 //!
 //! | User | asks for | and a thread that comes there |
 //! |---|---|---|
-//! | `stalls.rs` | lock operations and basic blocks | may sleep in simulated time |
+//! | the [scheduler](crate::scheduler) | lock operations, basic blocks, and one instruction of each busy loop | may let others run |
 //! | `coverage.rs` | the starts of functions | marks the function as reached |
-//! | `loops.rs` | one instruction of a busy loop | lets others run after a few turns |
 //!
 //! Each process plants the requested points before one of its threads resumes (`space.rs`). A hit removes the
 //! breakpoint (`visit.rs`), so a point costs one trap for each request.
@@ -17,67 +16,61 @@
 mod coverage;
 mod cpuid;
 mod files;
-mod loops;
 mod space;
-mod stalls;
 mod visit;
 
-use std::collections::BTreeMap;
-
 use self::coverage::CoverageWatch;
-use self::files::{CodeFiles, Point};
-use self::loops::LoopWatch;
+pub(crate) use self::files::{CodeFile, CodeFiles, Point};
 pub(crate) use self::space::AddressSpace;
-pub(crate) use self::stalls::Stall;
-use self::stalls::StallWatch;
-pub(crate) use self::visit::{Interruption, Slice, Visit};
+pub(crate) use self::visit::Breakpoints;
+use crate::binary::CodeSite;
 use crate::kernel::Kernel;
+use crate::process::Process;
 use crate::thread::Thread;
 
-/// The points of one machine.
+/// The code of one machine.
 #[derive(Default)]
 pub(crate) struct CodeWatch {
-    files: CodeFiles,
-    /// By the ids that their owner has given them.
-    stalls: BTreeMap<u32, StallWatch>,
+    pub(crate) files: CodeFiles,
     coverage: Option<CoverageWatch>,
-    loops: LoopWatch,
-}
-
-impl CodeWatch {
-    fn is_idle(&self) -> bool {
-        self.stalls.is_empty() && self.coverage.is_none() && self.loops.is_empty()
-    }
-
-    /// Whether a process has breakpoints, or may get some when it resumes.
-    pub(crate) fn concerns(&self, space: &AddressSpace) -> bool {
-        !self.is_idle() || space.has_breakpoints()
-    }
-
-    fn wants(&self, point: Point) -> bool {
-        self.stalls.values().any(|stalls| stalls.wants(point))
-            || self.coverage.as_ref().is_some_and(|coverage| coverage.wants(point))
-            || self.loops.wants(point)
-    }
 }
 
 impl Kernel {
+    fn uses_points(&self) -> bool {
+        self.scheduler.uses_points() || self.code.borrow().coverage.is_some()
+    }
+
+    /// Whether a process has breakpoints, or may get some when it resumes.
+    pub(crate) fn may_have_breakpoints(&self, process: &Process) -> bool {
+        self.uses_points() || process.space().borrow().has_breakpoints()
+    }
+
     /// Plants the points that are due. The watchdog stops threads at arbitrary moments, so it must never lead here.
     fn plant_points(&self, thread: &Thread) -> nix::Result<()> {
-        let watch = &mut *self.code.borrow_mut();
-        if watch.is_idle() {
+        if !self.uses_points() {
             return Ok(());
         }
+        let CodeWatch { files, coverage } = &mut *self.code.borrow_mut();
         let space = thread.process.space();
         let mut space = space.borrow_mut();
-        space.refresh(&thread.tracee, |region| watch.files.identify(self, region));
-        for stalls in watch.stalls.values_mut() {
-            stalls.request_points(&mut watch.files, self.now());
+        space.refresh(&thread.tracee, |region| files.identify(self, region));
+        self.scheduler.request_points(files, self.now());
+        if let Some(coverage) = coverage {
+            coverage.request_points(files);
         }
-        if let Some(coverage) = &mut watch.coverage {
-            coverage.request_points(&mut watch.files);
-        }
-        watch.loops.request_points(&mut watch.files);
-        space.plant_requested(&thread.tracee, &watch.files, |point| watch.wants(point))
+        let is_wanted =
+            |point| self.scheduler.wants(point) || coverage.as_ref().is_some_and(|it| it.wants(point));
+        space.plant_requested(&thread.tracee, files, is_wanted)
+    }
+
+    /// The first of some addresses in a thread's memory that lies in a known function.
+    pub(crate) fn first_site_in_function(&self, thread: &Thread, addresses: &[u64]) -> Option<CodeSite> {
+        let files = &mut self.code.borrow_mut().files;
+        let space = thread.process.space();
+        let mut space = space.borrow_mut();
+        space.refresh(&thread.tracee, |region| files.identify(self, region));
+        let mut points = addresses.iter().filter_map(|address| space.point_at(*address));
+        let point = points.find(|point| files[point.file].binary.function_at(point.address).is_some())?;
+        Some(files.site(point))
     }
 }

@@ -3,40 +3,31 @@
 use nix::libc;
 use syscalls::Sysno;
 
-use super::Stall;
-use super::loops::TURNS_MAX;
+use super::Point;
 use crate::kernel::Kernel;
 use crate::signal::{SignalSet, bit};
 use crate::thread::Thread;
 use crate::trace::Stop;
 
-/// Why a thread has stopped computing.
-pub(crate) enum Interruption {
-    Stop(Stop),
-    Stall(Stall),
-    /// It has made its turns in a busy loop with this address.
-    Loop(u64),
+/// A thread stands before the instruction of a point.
+#[derive(Clone, Copy)]
+pub(crate) struct Hit {
+    pub(crate) point: Point,
+    /// In the thread's memory.
+    pub(crate) address: u64,
 }
 
-/// The effect of a SIGTRAP.
-pub(crate) enum Visit {
-    /// The thread goes on as if nothing had happened. It may have come to this further stop already.
-    Passes(Option<Stop>),
-    Ends(Interruption),
-}
-
-/// The computing of one thread, from its resumption to its next interruption.
-pub(crate) struct Slice<'a> {
+/// The breakpoints of one thread, for one slice.
+pub(crate) struct Breakpoints<'a> {
     kernel: &'a Kernel,
     thread: &'a Thread,
     /// A trap destroys this fact, so it is read beforehand. Only a system call changes it, and that ends the slice.
     blocks_traps: bool,
-    turns: u32,
 }
 
-impl<'a> Slice<'a> {
+impl<'a> Breakpoints<'a> {
     /// Plants the points that are due. `fault` is the signal that the thread resumes with, or 0.
-    pub(crate) fn begin(kernel: &'a Kernel, thread: &'a Thread, fault: i32) -> nix::Result<Self> {
+    pub(crate) fn plant(kernel: &'a Kernel, thread: &'a Thread, fault: i32) -> nix::Result<Self> {
         kernel.plant_points(thread)?;
         let mut blocked = 0;
         if thread.process.space().borrow().has_breakpoints() {
@@ -45,43 +36,34 @@ impl<'a> Slice<'a> {
                 handled.map_or(0, |signal| thread.process.action(signal).blocked_signals(signal));
             blocked = thread.tracee.blocked_signals() | in_handler;
         }
-        Ok(Self { kernel, thread, blocks_traps: blocked & bit(libc::SIGTRAP) != 0, turns: 0 })
+        Ok(Self { kernel, thread, blocks_traps: blocked & bit(libc::SIGTRAP) != 0 })
     }
 
-    pub(crate) fn on_trap(&mut self) -> nix::Result<Visit> {
-        let Self { kernel, thread, .. } = *self;
-        let tracee = &thread.tracee;
+    /// After a SIGTRAP: removes the breakpoint that has raised it. `None` if there is no breakpoint of ours.
+    pub(crate) fn take_hit(&self) -> nix::Result<Option<Hit>> {
+        let tracee = &self.thread.tracee;
         let address = tracee.trap_address()?;
-        let space = thread.process.space();
-        let Some(point) = space.borrow_mut().remove(tracee, address)? else {
-            return Ok(Visit::Ends(Interruption::Stop(Stop::Fault(libc::SIGTRAP))));
-        };
+        let space = self.thread.process.space();
+        let Some(point) = space.borrow_mut().remove(tracee, address)? else { return Ok(None) };
         tracee.rewind_to(address)?;
-        let watch = &mut *kernel.code.borrow_mut();
+        let watch = &mut *self.kernel.code.borrow_mut();
         if let Some(coverage) = &mut watch.coverage {
             coverage.visit(&watch.files, point);
         }
-        let visit = if watch.loops.wants(point) {
-            let stop = tracee.run_instruction()?;
-            space.borrow_mut().plant(tracee, address)?;
-            self.turns += 1;
-            match stop {
-                // No call can be injected before the thread's own.
-                Some(_) => return Ok(Visit::Passes(stop)),
-                None if self.turns < TURNS_MAX => Visit::Passes(None),
-                None => Visit::Ends(Interruption::Loop(address)),
-            }
-        } else {
-            let stall = watch.visit_stalls(kernel, thread.id, point);
-            stall.map_or(Visit::Passes(None), |stall| Visit::Ends(Interruption::Stall(stall)))
-        };
-        self.restore_signal()?;
-        Ok(visit)
+        Ok(Some(Hit { point, address }))
+    }
+
+    /// Runs the instruction of a hit, and plants its breakpoint again. Returns the stop that the instruction causes.
+    pub(crate) fn step_over(&self, hit: Hit) -> nix::Result<Option<Stop>> {
+        let tracee = &self.thread.tracee;
+        let stop = tracee.run_instruction()?;
+        self.thread.process.space().borrow_mut().plant(tracee, hit.address)?;
+        Ok(stop)
     }
 
     /// Linux unblocks a SIGTRAP that it raises, and resets its action if it was blocked or ignored
     /// (`force_sig_info_to_task` in `kernel/signal.c`).
-    fn restore_signal(&self) -> nix::Result<()> {
+    pub(crate) fn restore_signal(&self) -> nix::Result<()> {
         let tracee = &self.thread.tracee;
         let action = self.thread.process.action(libc::SIGTRAP);
         if self.blocks_traps {

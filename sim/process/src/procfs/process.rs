@@ -16,6 +16,7 @@ use crate::files::Caller;
 use crate::kernel::Kernel;
 use crate::process::Process;
 use crate::resources::RESOURCES;
+use crate::scheduler::State;
 use crate::signal::{Disposition, SIGNAL_MAX, bit};
 use crate::thread::Thread;
 use crate::trace::Region;
@@ -201,7 +202,7 @@ impl Task {
         match &self.thread {
             None => ('Z', "zombie"),
             Some(_) if self.process.is_stopped.get() => ('T', "stopped"),
-            Some(thread) if thread.is_waiting.get() => ('S', "sleeping"),
+            Some(thread) if thread.task.state() == State::Waiting => ('S', "sleeping"),
             Some(_) => ('R', "running"),
         }
     }

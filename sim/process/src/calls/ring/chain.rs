@@ -142,7 +142,7 @@ impl Chain {
     async fn race(&self, request: &Request, limit: Option<&Request>) -> Either<nix::Result<u64>, ()> {
         let pending = &request.pending;
         let cancellation = self.kernel.changes.until(|| {
-            let is_cancelled = pending.is_cancelled.get() || self.thread.has_ended();
+            let is_cancelled = pending.is_cancelled.get() || self.thread.task.has_ended();
             (is_cancelled && !pending.changes_file.get()).then_some(())
         });
         let expiry = async {

@@ -23,7 +23,7 @@ pub fn guest_cpu_time() -> Duration {
 }
 
 #[derive(Default)]
-pub(crate) struct BusyMeter {
+pub(super) struct BusyMeter {
     short: Window,
     silent: Window,
 }
@@ -45,18 +45,18 @@ impl Window {
 
 impl BusyMeter {
     /// Counts CPU time at a moment of the machine's clock.
-    pub(crate) fn add(&mut self, computed: Duration, now: u64) {
+    pub(super) fn add(&mut self, computed: Duration, now: u64) {
         COMPUTED.set(COMPUTED.get() + computed);
         self.short.add(computed, now, SHORT_WINDOW_NANOS);
         self.silent.add(computed, now, SILENT_WINDOW_NANOS);
     }
 
     /// A guest reads or writes.
-    pub(crate) fn note_transfer(&mut self) {
+    pub(super) fn note_transfer(&mut self) {
         self.silent = Window::default();
     }
 
-    pub(crate) fn is_exceeded(&self) -> bool {
+    pub(super) fn is_exceeded(&self) -> bool {
         self.short.computed.max(self.silent.computed) > COMPUTING_MAX
     }
 }

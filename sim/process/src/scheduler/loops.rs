@@ -9,8 +9,7 @@ use std::collections::BTreeSet;
 use program::time::Instant;
 use sim::code::BusyLoop;
 
-use super::CodeWatch;
-use super::files::{CodeFiles, Point};
+use crate::code::{CodeFiles, Point};
 use crate::kernel::Kernel;
 use crate::observer::Observation;
 use crate::thread::Thread;
@@ -19,19 +18,17 @@ use crate::thread::Thread;
 pub(super) const TURNS_MAX: u32 = 8;
 
 #[derive(Default)]
-pub(super) struct LoopWatch {
+pub(super) struct BusyLoops {
     /// Each with the number of the machine's files that it has seen.
     loops: Vec<(BusyLoop, usize)>,
     points: BTreeSet<Point>,
 }
 
-impl CodeWatch {
-    pub(crate) fn add_loop(&mut self, busy: BusyLoop) {
-        self.loops.loops.push((busy, 0));
+impl BusyLoops {
+    pub(super) fn add(&mut self, busy: BusyLoop) {
+        self.loops.push((busy, 0));
     }
-}
 
-impl LoopWatch {
     pub(super) fn is_empty(&self) -> bool {
         self.loops.is_empty()
     }
@@ -57,24 +54,10 @@ impl LoopWatch {
     }
 }
 
-impl Kernel {
-    /// Reports the first of a loop's addresses that lies in a known function. Code that a guest has generated has none.
-    pub(crate) fn report_loop(&self, thread: &Thread, addresses: &[u64], may_yield: bool) {
-        let files = &mut self.code.borrow_mut().files;
-        let space = thread.process.space();
-        let mut space = space.borrow_mut();
-        space.refresh(&thread.tracee, |region| files.identify(self, region));
-        let mut points = addresses.iter().filter_map(|address| space.point_at(*address));
-        let Some(point) = points.find(|point| files[point.file].binary.function_at(point.address).is_some())
-        else {
-            return;
-        };
-        let site = files.site(point);
-        let busy = BusyLoop::new(files.place(point), site.function(), Instant::now().since_start());
-        (self.observer)(Observation::EndlessLoop {
-            thread: thread.id,
-            site: &site,
-            remedy: may_yield.then_some(&busy),
-        });
-    }
+/// Reports the first of a loop's addresses that lies in a known function. Code that a guest has generated has none.
+pub(super) fn report_loop(kernel: &Kernel, thread: &Thread, addresses: &[u64], may_yield: bool) {
+    let Some(site) = kernel.first_site_in_function(thread, addresses) else { return };
+    let busy = BusyLoop::new(site.place.clone(), site.function(), Instant::now().since_start());
+    let remedy = may_yield.then_some(&busy);
+    (kernel.observer)(Observation::EndlessLoop { thread: thread.id, site: &site, remedy });
 }

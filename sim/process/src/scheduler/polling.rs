@@ -11,13 +11,10 @@ use std::task::Waker;
 
 use crate::changes::Changes;
 
-/// After this many tiny sleeps, with no work between them, a thread counts as polling.
-pub(crate) const POLLING_NAPS: u32 = 32;
-
 #[derive(Default)]
-pub(crate) struct PollingBrake {
+pub(super) struct PollingBrake {
     /// The most nanoseconds that it adds to a sleep.
-    pub(crate) slack: Cell<u64>,
+    pub(super) slack: Cell<u64>,
     /// The calls that have blocked since the latest hand-over, and still wait.
     blocked_calls: Cell<u32>,
     hand_overs: Cell<u64>,
@@ -31,16 +28,20 @@ struct BlockedCall<'a> {
 
 impl Drop for BlockedCall<'_> {
     fn drop(&mut self) {
+        // A later hand-over has taken this call out of the count already.
         if self.hand_overs == self.brake.hand_overs.get() {
-            self.brake.blocked_calls.update(|count| count - 1);
+            let count = self.brake.blocked_calls.get();
+            assert!(count > 0, "a blocked call counts until it ends or a hand-over comes");
+            self.brake.blocked_calls.set(count - 1);
         }
     }
 }
 
 impl PollingBrake {
     /// Answers a call. If it waits and `is_work`, it counts as blocked until it ends.
-    pub(crate) async fn watch<T>(&self, is_work: bool, call: impl Future<Output = T>) -> T {
-        let (mut call, mut blocked) = (pin!(call), None);
+    pub(super) async fn watch<T>(&self, is_work: bool, call: impl Future<Output = T>) -> T {
+        let mut call = pin!(call);
+        let mut blocked = None;
         poll_fn(|context| {
             let polled = call.as_mut().poll(context);
             if polled.is_pending() && is_work && blocked.is_none() {
@@ -54,18 +55,18 @@ impl PollingBrake {
     }
 
     /// A polling thread has woken another, so the calls that are blocked now need it no more.
-    pub(crate) fn hand_over(&self) {
+    pub(super) fn hand_over(&self) {
         self.blocked_calls.set(0);
         self.hand_overs.update(|count| count + 1);
     }
 
     /// Whether a blocked call awaits a hand-over.
-    pub(crate) fn is_released(&self) -> bool {
+    pub(super) fn is_released(&self) -> bool {
         self.blocked_calls.get() > 0
     }
 
     /// Wakes a task when the next call blocks.
-    pub(crate) fn subscribe(&self, waker: &Waker) {
+    pub(super) fn subscribe(&self, waker: &Waker) {
         self.blockings.subscribe(waker);
     }
 }

@@ -8,6 +8,7 @@
 //!
 //! Each draw is keyed by its point and the number of the visit. A point that is left out therefore shifts no other's.
 
+use std::cell::RefCell;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::future::poll_fn;
@@ -17,12 +18,10 @@ use std::time::Duration;
 use sim::code::{CodePlace, StallRule};
 use sim::rng::philox;
 
-use super::CodeWatch;
-use super::files::{CodeFile, CodeFiles, Point};
 use crate::clock::{Countdown, Deadline};
+use crate::code::{CodeFile, CodeFiles, Point};
 use crate::kernel::Kernel;
 use crate::observer::Observation;
-use crate::thread::Thread;
 
 /// The bound on the sum of all stalls, as a share of one thread's time. New points have had no rest yet, and need it.
 const STALLED_SHARE_MAX: f64 = 0.6;
@@ -58,8 +57,12 @@ struct PointState {
     visits: u64,
 }
 
-/// A rule that is in force. Times are those of [`Kernel::now`].
-pub(super) struct StallWatch {
+/// The rules that are in force, by the ids that their owner has given them.
+#[derive(Default)]
+pub(super) struct Stalls(BTreeMap<u32, StallWatch>);
+
+/// One rule, and its points. Times are those of [`Kernel::now`].
+struct StallWatch {
     rule: StallRule,
     key: u64,
     /// A rule begins with the first thread that resumes under it.
@@ -78,7 +81,7 @@ pub(super) struct StallWatch {
 }
 
 /// The sleep of one thread.
-pub(crate) struct Stall {
+pub(super) struct Stall {
     rule: u32,
     point: Point,
     armed_at: u64,
@@ -86,8 +89,8 @@ pub(crate) struct Stall {
     until: Option<u64>,
 }
 
-impl CodeWatch {
-    pub(crate) fn begin_stalls(&mut self, id: u32, rule: StallRule, key: u64) {
+impl Stalls {
+    pub(super) fn begin(&mut self, id: u32, rule: StallRule, key: u64) {
         let watch = StallWatch {
             rule,
             key,
@@ -100,36 +103,51 @@ impl CodeWatch {
             stalled_nanos: 0,
             holds_thread: false,
         };
-        self.stalls.insert(id, watch);
+        self.0.insert(id, watch);
     }
 
-    pub(crate) fn end_stalls(&mut self, id: u32) {
-        self.stalls.remove(&id);
+    pub(super) fn end(&mut self, id: u32) {
+        self.0.remove(&id);
     }
 
-    /// Whether a thread stalls until the end of its rule.
-    pub(crate) fn holds_thread(&self) -> bool {
-        self.stalls.values().any(|watch| watch.holds_thread)
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
+    pub(super) fn holds_thread(&self) -> bool {
+        self.0.values().any(|watch| watch.holds_thread)
+    }
+
+    pub(super) fn wants(&self, point: Point) -> bool {
+        self.0.values().any(|watch| watch.wants(point))
+    }
+
+    pub(super) fn request_points(&mut self, files: &mut CodeFiles, now: u64) {
+        for watch in self.0.values_mut() {
+            watch.request_points(files, now);
+        }
     }
 
     /// Tells all rules that a thread has come to a point. The first rule that stalls it decides.
-    pub(super) fn visit_stalls(&mut self, kernel: &Kernel, thread: i32, point: Point) -> Option<Stall> {
+    pub(super) fn visit(&mut self, kernel: &Kernel, thread: i32, point: Point) -> Option<Stall> {
+        let files = &kernel.code.borrow().files;
         // The thread's reads have advanced this clock, and the kernel has not yet taken that over.
         let now = kernel.page.monotonic();
-        let mut stall = None;
-        for (&id, watch) in self.stalls.iter_mut().filter(|(_, watch)| watch.wants(point)) {
+        let mut first = None;
+        for (&id, watch) in self.0.iter_mut().filter(|(_, watch)| watch.wants(point)) {
             if watch.is_new_lock(point) {
-                (kernel.observer)(Observation::LiveLock(&self.files.place(point)));
+                (kernel.observer)(Observation::LiveLock(&files.place(point)));
             }
             watch.threads.insert(thread);
-            stall = stall.or(watch.visit(id, &self.files[point.file], point, now));
+            let stall = watch.visit(id, &files[point.file], point, now);
+            first = first.or(stall);
         }
-        stall
+        first
     }
 }
 
 impl StallWatch {
-    pub(super) fn wants(&self, point: Point) -> bool {
+    fn wants(&self, point: Point) -> bool {
         !self.holds_thread && self.points.get(&point).is_some_and(|state| state.armed_at.is_some())
     }
 
@@ -137,7 +155,7 @@ impl StallWatch {
         matches!(self.points[&point], PointState { class: Class::Lock, visits: 0, .. })
     }
 
-    pub(super) fn request_points(&mut self, files: &mut CodeFiles, now: u64) {
+    fn request_points(&mut self, files: &mut CodeFiles, now: u64) {
         let began = *self.began.get_or_insert(now);
         if let StallRule::HoldLive(survey) = self.rule
             && now - began >= survey.as_nanos() as u64
@@ -146,15 +164,19 @@ impl StallWatch {
         }
         for file in self.seen..files.len() {
             for (address, class) in self.addresses_in(&files[file]) {
-                self.points
-                    .insert(Point { file, address }, PointState { class, armed_at: Some(began), visits: 0 });
-                files.request(Point { file, address });
+                let point = Point { file, address };
+                self.points.insert(point, PointState { class, armed_at: Some(began), visits: 0 });
+                files.request(point);
             }
         }
         self.seen = files.len();
-        while let Some(&Reverse((end, point))) = self.rests.peek().filter(|rest| rest.0.0 <= now) {
+        while let Some(&Reverse((end, point))) = self.rests.peek()
+            && end <= now
+        {
             self.rests.pop();
-            self.points.get_mut(&point).expect("a resting point has a state").armed_at = Some(end);
+            let state = self.points.get_mut(&point).expect("a resting point has a state");
+            assert!(state.armed_at.is_none(), "a point is not armed during its rest");
+            state.armed_at = Some(end);
             files.request(point);
         }
     }
@@ -163,6 +185,7 @@ impl StallWatch {
     fn choose_live_lock(&mut self, files: &CodeFiles) {
         let live = &self.live[Class::Lock as usize];
         if let Some(index) = (self.key as usize).checked_rem(live.len()) {
+            assert!(self.rests.is_empty(), "a survey stalls no thread, so none of its points rests");
             self.rule = StallRule::Hold(files.place(live[index]));
             self.points.clear();
             self.seen = 0;
@@ -170,13 +193,15 @@ impl StallWatch {
     }
 
     fn addresses_in(&self, file: &CodeFile) -> Vec<(u64, Class)> {
+        if file.is_runtime_library() {
+            return Vec::new();
+        }
         // A replay may name a file that has changed since.
         let is_in_file = |it: &&CodePlace| it.file == file.path && file.binary.places().contains(it.address);
         let listed = |places: &[CodePlace]| {
             places.iter().filter(is_in_file).map(|place| (place.address, Class::Block)).collect()
         };
         match &self.rule {
-            _ if file.is_runtime_library() => Vec::new(),
             StallRule::Drawn { blocks, .. } => self.drawn_addresses(file, *blocks),
             StallRule::HoldLive(_) => self.drawn_addresses(file, 0.0),
             StallRule::Listed { places, .. } => listed(places),
@@ -200,8 +225,9 @@ impl StallWatch {
     }
 
     fn visit(&mut self, rule: u32, file: &CodeFile, point: Point, now: u64) -> Option<Stall> {
-        let state = self.points.get_mut(&point)?;
-        let armed_at = state.armed_at.take()?;
+        let began = self.began.expect("a rule begins before it has points");
+        let state = self.points.get_mut(&point).expect("a rule is told only of its own points");
+        let armed_at = state.armed_at.take().expect("a rule is told only of armed points");
         state.visits += 1;
         let PointState { class, visits, .. } = *state;
         if visits == 1 {
@@ -210,9 +236,11 @@ impl StallWatch {
         let longest = match self.rule {
             StallRule::Drawn { longest, .. } | StallRule::Listed { longest, .. } => longest.as_nanos() as f64,
             StallRule::Hold(_) => {
+                assert!(!self.holds_thread, "a rule holds at most one thread");
                 self.holds_thread = true;
                 return Some(Stall { rule, point, armed_at, until: None });
             }
+            // A survey only collects the live points.
             _ => return None,
         };
         let [halvings, fraction, rest, _] = philox(self.key_of(file), point.address, visits);
@@ -222,7 +250,7 @@ impl StallWatch {
         let mean_rest = round / (class.stalled_share() * threads);
         self.rests.push(Reverse((now + length + (2.0 * unit(rest) * mean_rest) as u64, point)));
         // The first stall may have any length.
-        let allowance = longest + (now - self.began?) as f64 * STALLED_SHARE_MAX * threads;
+        let allowance = longest + (now - began) as f64 * STALLED_SHARE_MAX * threads;
         if (self.stalled_nanos + length) as f64 > allowance {
             return None;
         }
@@ -237,14 +265,14 @@ fn unit(draw: u32) -> f64 {
 }
 
 impl Stall {
-    /// Waits until the stall or its rule ends. Signals wait too, as they would for a thread that has lost its core.
-    pub(crate) async fn sleep(&self, kernel: &Kernel, thread: &Thread) {
+    /// Waits until the stall or its rule ends, and reports both ends.
+    pub(super) async fn sleep(&self, kernel: &Kernel, thread: i32, rules: &RefCell<Stalls>) {
         let site = kernel.code.borrow().files.site(self.point);
-        kernel.node.note(&[thread.id as u64, self.point.address], || {
-            format!("[pid {}] stalls at {}", thread.id, site.place())
+        kernel.node.note(&[thread as u64, self.point.address], || {
+            format!("[pid {thread}] stalls at {}", site.place())
         });
         (kernel.observer)(Observation::StallBegins {
-            thread: thread.id,
+            thread,
             site: &site,
             armed_for: Duration::from_nanos(kernel.now() - self.armed_at),
             is_held: self.until.is_none(),
@@ -253,10 +281,10 @@ impl Stall {
         poll_fn(|context| {
             let is_over =
                 self.until.is_some_and(|end| countdown.is_over(kernel, Deadline::Monotonic(end), context));
-            let has_rule = kernel.code.borrow().stalls.contains_key(&self.rule);
+            let has_rule = rules.borrow().0.contains_key(&self.rule);
             if is_over || !has_rule { Poll::Ready(()) } else { Poll::Pending }
         })
         .await;
-        (kernel.observer)(Observation::StallEnds { thread: thread.id });
+        (kernel.observer)(Observation::StallEnds { thread });
     }
 }

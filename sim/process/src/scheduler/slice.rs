@@ -1,0 +1,112 @@
+//! The computing of one thread, from its resumption to its next interruption.
+
+use std::time::Duration;
+
+use nix::libc;
+
+use super::loops::TURNS_MAX;
+use super::stalls::Stall;
+use crate::code::Breakpoints;
+use crate::kernel::Kernel;
+use crate::limits::SPIN_MAX;
+use crate::thread::Thread;
+use crate::trace::{Stop, WATCHDOG_PERIOD};
+
+/// Why a slice has ended.
+pub(super) enum Interruption {
+    /// The watchdog's stop ends a slice only if the machine has passed a limit.
+    Stop(Stop),
+    Stall(Stall),
+    /// The thread has made its turns in a busy loop with this address.
+    Loop(u64),
+}
+
+/// The effect of a stop on its slice.
+enum Step {
+    /// The thread goes on as if nothing had happened.
+    Resume,
+    /// Single steps have led the thread to this further stop.
+    Reached(Stop),
+    End(Interruption),
+}
+
+pub(super) struct Slice<'a> {
+    kernel: &'a Kernel,
+    thread: &'a Thread,
+    breakpoints: Breakpoints<'a>,
+    /// The real CPU time so far, in whole periods of the watchdog.
+    computed: Duration,
+    /// The turns that the thread has made in busy loops.
+    turns: u32,
+}
+
+impl<'a> Slice<'a> {
+    /// Runs the guest's code. `fault` is the signal with which the thread resumes, or 0.
+    ///
+    /// # Errors
+    /// If the real process has died.
+    pub(super) fn run(
+        kernel: &'a Kernel,
+        thread: &'a Thread,
+        mut fault: i32,
+        is_parked: bool,
+    ) -> nix::Result<Interruption> {
+        assert!(fault == 0 || !is_parked, "a thread that is parked in a loop has no fault to handle");
+        let breakpoints = Breakpoints::plant(kernel, thread, fault)?;
+        let mut slice = Self { kernel, thread, breakpoints, computed: Duration::ZERO, turns: 0 };
+        let mut step = Step::Resume;
+        // One more turn shows whether the wait has ended. The watchdog would need a whole period for that.
+        if is_parked && let Some(stop) = thread.tracee.retry()? {
+            step = Step::Reached(stop);
+        }
+        let interruption = loop {
+            step = match step {
+                Step::Resume => Step::Reached(thread.tracee.run(std::mem::take(&mut fault))?),
+                Step::Reached(Stop::Watchdog(address)) => slice.on_watchdog(address)?,
+                Step::Reached(Stop::Fault(libc::SIGTRAP)) => slice.on_trap()?,
+                Step::Reached(stop) => break Interruption::Stop(stop),
+                Step::End(interruption) => break interruption,
+            };
+        };
+        // A spin lock uses CPU time until it is recognised, but that is no work of the guest.
+        if !slice.computed.is_zero() && !matches!(interruption, Interruption::Stop(Stop::Spin(_))) {
+            kernel.scheduler.busy.borrow_mut().add(slice.computed, kernel.now());
+        }
+        Ok(interruption)
+    }
+
+    fn on_watchdog(&mut self, address: u64) -> nix::Result<Step> {
+        if self.computed >= SPIN_MAX || self.kernel.excess().is_some() {
+            return Ok(Step::End(Interruption::Stop(Stop::Watchdog(address))));
+        }
+        let periods = self.computed.as_millis() / WATCHDOG_PERIOD.as_millis();
+        self.computed += WATCHDOG_PERIOD;
+        // The first stop may come at once. After that, examinations get rarer, so that they slow no computation much.
+        if !periods.is_power_of_two() {
+            return Ok(Step::Resume);
+        }
+        Ok(self.thread.tracee.park()?.map_or(Step::Resume, Step::Reached))
+    }
+
+    fn on_trap(&mut self) -> nix::Result<Step> {
+        let Some(hit) = self.breakpoints.take_hit()? else {
+            // The trap is the guest's own.
+            return Ok(Step::End(Interruption::Stop(Stop::Fault(libc::SIGTRAP))));
+        };
+        let scheduler = &self.kernel.scheduler;
+        let is_in_loop = scheduler.loops.borrow().wants(hit.point);
+        let step = if is_in_loop {
+            self.turns += 1;
+            if let Some(stop) = self.breakpoints.step_over(hit)? {
+                // Restoring the signal may inject a call, which cannot come before the thread's own.
+                return Ok(Step::Reached(stop));
+            }
+            if self.turns < TURNS_MAX { Step::Resume } else { Step::End(Interruption::Loop(hit.address)) }
+        } else {
+            let stall = scheduler.stalls.borrow_mut().visit(self.kernel, self.thread.id, hit.point);
+            stall.map_or(Step::Resume, |stall| Step::End(Interruption::Stall(stall)))
+        };
+        self.breakpoints.restore_signal()?;
+        Ok(step)
+    }
+}
