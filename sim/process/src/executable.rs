@@ -12,8 +12,8 @@ use crate::files::{Caller, Entry, OpenFile, Opening, host_errno};
 use crate::mappings::MappedFile;
 use crate::trace::{ElfFile, Image};
 
-/// `BINPRM_BUF_SIZE` of `include/uapi/linux/binfmts.h`.
-const HEAD_BYTES: usize = 256;
+/// From `include/uapi/linux/binfmts.h`.
+const BINPRM_BUF_SIZE: usize = 256;
 /// How many scripts may name each other (`exec_binprm` in `fs/exec.c`).
 const SCRIPTS_MAX: usize = 5;
 
@@ -56,7 +56,7 @@ impl Caller<'_> {
         let mut prefix = Vec::new();
         for _ in 0..=SCRIPTS_MAX {
             let opened = self.open_to_execute(&entry)?;
-            let head = opened.head(self.kernel, HEAD_BYTES)?;
+            let head = opened.head(self.kernel, BINPRM_BUF_SIZE)?;
             if head.starts_with(b"\x7fELF") {
                 let program = self.read_elf(&opened)?;
                 let loader = program.loader_path()?.map(|path| self.loader(&path)).transpose()?;

@@ -9,8 +9,9 @@ use nix::libc;
 use crate::abi::{PAGE_BYTES, Ptr};
 use crate::thread::Thread;
 
-/// `ROBUST_LIST_LIMIT` of `include/uapi/linux/futex.h`. It ends a list with a cycle.
-const ROBUST_ENTRIES_MAX: usize = 2048;
+/// From `include/uapi/linux/futex.h`. It ends a list with a cycle.
+const ROBUST_LIST_LIMIT: usize = 2048;
+pub(crate) const FUTEX_BITSET_MATCH_ANY: u32 = u32::MAX;
 
 /// `struct robust_list_head` of `include/uapi/linux/futex.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -106,7 +107,7 @@ impl FutexQueue {
     pub(crate) fn clear_thread_id(&self, thread: &Thread) {
         let word = Ptr::new(thread.clear_at_exit.take());
         if !word.is_null() && thread.tracee.store(word, 0).is_ok() {
-            self.wake(thread, &FutexKey::new(word, false), 1, u32::MAX);
+            self.wake(thread, &FutexKey::new(word, false), 1, FUTEX_BITSET_MATCH_ANY);
         }
     }
 
@@ -118,14 +119,14 @@ impl FutexQueue {
         // The lowest bit of an entry marks priority inheritance.
         let next = |entry: &u64| thread.tracee.load(Ptr::<u64>::new(entry & !1)).ok();
         let held = std::iter::successors(Some(list.first), next).take_while(|entry| *entry != head);
-        for entry in held.take(ROBUST_ENTRIES_MAX).chain([list.pending]).filter(|entry| *entry != 0) {
+        for entry in held.take(ROBUST_LIST_LIMIT).chain([list.pending]).filter(|entry| *entry != 0) {
             let word = Ptr::<u32>::new((entry & !1).wrapping_add_signed(list.offset));
             let Ok(value) = thread.tracee.load(word) else { continue };
             if value & libc::FUTEX_TID_MASK == thread.id as u32 {
                 // A store fails only if the guest has made its lock read-only.
                 let _ = thread.tracee.store(word, value & libc::FUTEX_WAITERS | libc::FUTEX_OWNER_DIED);
             }
-            self.wake(thread, &FutexKey::new(word, true), 1, u32::MAX);
+            self.wake(thread, &FutexKey::new(word, true), 1, FUTEX_BITSET_MATCH_ANY);
         }
     }
 }

@@ -8,8 +8,8 @@ use std::rc::Rc;
 use nix::errno::Errno;
 use nix::libc;
 
-/// `SEMVMX` of `include/uapi/linux/sem.h`.
-pub(crate) const SEMAPHORE_MAX: i32 = 32_767;
+/// From `include/uapi/linux/sem.h`.
+pub(crate) const SEMVMX: i32 = 32_767;
 
 #[derive(Default)]
 pub(crate) struct Ipc {
@@ -108,7 +108,7 @@ impl Ipc {
                 set.undos.borrow_mut().extract_if(.., |(owner, _), _| *owner == process)
             {
                 let value = &mut set.values.borrow_mut()[index];
-                *value = (*value + change).clamp(0, SEMAPHORE_MAX);
+                *value = (*value + change).clamp(0, SEMVMX);
             }
         }
     }

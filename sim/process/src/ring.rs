@@ -19,10 +19,11 @@ use crate::files::host_errno;
 use crate::kernel::Kernel;
 
 // The offsets for `mmap`, and a flag of each queue, from `include/uapi/linux/io_uring.h`.
-const COMPLETIONS_MAPPING: u64 = 0x800_0000;
-const SUBMISSIONS_MAPPING: u64 = 0x1000_0000;
-const HAS_OVERFLOW: u32 = 2;
-const COUNTER_IS_OFF: u32 = 1;
+const IORING_OFF_SQ_RING: u64 = 0;
+const IORING_OFF_CQ_RING: u64 = 0x800_0000;
+const IORING_OFF_SQES: u64 = 0x1000_0000;
+const IORING_SQ_CQ_OVERFLOW: u32 = 2;
+const IORING_CQ_EVENTFD_DISABLED: u32 = 1;
 
 /// The offset of the completions. The words of both queues precede them.
 pub(crate) const COMPLETIONS: u32 = 64;
@@ -132,8 +133,8 @@ impl Ring {
     /// The place in the memory for an offset of `mmap`. Both queues share one mapping.
     pub(crate) fn mapped_offset(offset: u64) -> nix::Result<u64> {
         match offset {
-            0 | COMPLETIONS_MAPPING => Ok(0),
-            SUBMISSIONS_MAPPING => Ok(offset),
+            IORING_OFF_SQ_RING | IORING_OFF_CQ_RING => Ok(0),
+            IORING_OFF_SQES => Ok(offset),
             _ => Err(Errno::EINVAL),
         }
     }
@@ -197,7 +198,7 @@ impl Ring {
         self.completed.update(|count| count + 1);
         self.flush();
         if let Some(Object::Event { counter, .. }) = self.counter.borrow().as_ref().map(|it| &it.object)
-            && self.get(Word::CompletionFlags) & COUNTER_IS_OFF == 0
+            && self.get(Word::CompletionFlags) & IORING_CQ_EVENTFD_DISABLED == 0
         {
             counter.add(1);
         }
@@ -214,7 +215,7 @@ impl Ring {
             self.store(completion_offset(tail % self.completion_slots), completion);
             self.set(Word::CompletionTail, tail.wrapping_add(1));
         }
-        self.set(Word::SubmissionFlags, if overflow.is_empty() { 0 } else { HAS_OVERFLOW });
+        self.set(Word::SubmissionFlags, if overflow.is_empty() { 0 } else { IORING_SQ_CQ_OVERFLOW });
     }
 
     pub(crate) fn has_completions(&self) -> bool {
@@ -234,5 +235,5 @@ fn completion_offset(slot: u32) -> u32 {
 }
 
 fn submission_offset(slot: u32) -> u64 {
-    SUBMISSIONS_MAPPING + u64::from(slot) * size_of::<Submission>() as u64
+    IORING_OFF_SQES + u64::from(slot) * size_of::<Submission>() as u64
 }

@@ -11,9 +11,9 @@ use crate::abi::SignalRecord;
 use crate::credentials::USER_ID;
 use crate::process::{ChildEvent, Exit};
 
-pub(crate) const SIGNAL_MAX: i32 = 64;
-/// The kernel's `SIGRTMIN`. From here on, equal signals queue up instead of merging.
-const FIRST_REAL_TIME: i32 = 32;
+pub(crate) const SIGRTMAX: i32 = 64;
+/// From here on, equal signals queue up instead of merging. The C library's is higher.
+const SIGRTMIN: i32 = 32;
 /// The signals that stop a process by default.
 pub(crate) const STOP_SIGNALS: SignalSet =
     bit(libc::SIGSTOP) | bit(libc::SIGTSTP) | bit(libc::SIGTTIN) | bit(libc::SIGTTOU);
@@ -75,7 +75,7 @@ pub(crate) struct PendingSignals {
 impl PendingSignals {
     pub(crate) fn add(&self, signal: Signal) {
         self.arrivals.update(|count| count + 1);
-        if signal.number >= FIRST_REAL_TIME || self.mask() & bit(signal.number) == 0 {
+        if signal.number >= SIGRTMIN || self.mask() & bit(signal.number) == 0 {
             self.queue.borrow_mut().push(signal);
         }
     }

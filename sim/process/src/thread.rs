@@ -16,8 +16,8 @@ use crate::scheduler::{Request, Task};
 use crate::signal::{Disposition, PendingSignals, Signal, bit};
 use crate::trace::{FIRST_READ_NANOS, Tracee};
 
-/// The length of a thread's name, without its final zero (`TASK_COMM_LEN`).
-pub(crate) const NAME_BYTES_MAX: usize = 15;
+/// The room for a thread's name, with its final zero.
+pub(crate) const TASK_COMM_LEN: usize = 16;
 
 /// The settings of sched(7). Guests read them back, but the seed decides which thread runs.
 #[derive(Clone, Default)]
@@ -140,7 +140,7 @@ impl Thread {
     }
 
     pub(crate) fn set_name(&self, name: &[u8]) {
-        self.name.replace(name[..name.len().min(NAME_BYTES_MAX)].to_vec());
+        self.name.replace(name[..name.len().min(TASK_COMM_LEN - 1)].to_vec());
     }
 
     pub(crate) fn report_gap(&self, observer: &Observer, gap: Gap) {

@@ -21,13 +21,13 @@ use crate::descriptor::Object;
 const EVENTS_MAX: u32 = 65_536;
 
 // From `include/uapi/linux/aio_abi.h`.
-const READ: u16 = 0;
-const WRITE: u16 = 1;
-const SYNC: u16 = 2;
-const SYNC_DATA: u16 = 3;
-const READ_VECTORS: u16 = 7;
-const WRITE_VECTORS: u16 = 8;
-const HAS_COUNTER: u32 = 1;
+const IOCB_CMD_PREAD: u16 = 0;
+const IOCB_CMD_PWRITE: u16 = 1;
+const IOCB_CMD_FSYNC: u16 = 2;
+const IOCB_CMD_FDSYNC: u16 = 3;
+const IOCB_CMD_PREADV: u16 = 7;
+const IOCB_CMD_PWRITEV: u16 = 8;
+const IOCB_FLAG_RESFD: u32 = 1;
 
 /// `struct iocb` of that header.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -107,14 +107,14 @@ impl Call<'_> {
         let target = self.description(Fd(block.descriptor))?;
         let file = target.file().ok_or(Errno::EINVAL)?;
         let counter =
-            (block.flags & HAS_COUNTER != 0).then(|| self.description(Fd(block.counter))).transpose()?;
+            (block.flags & IOCB_FLAG_RESFD != 0).then(|| self.description(Fd(block.counter))).transpose()?;
         if counter.as_ref().is_some_and(|it| !matches!(it.object, Object::Event { .. }))
             || (block.offset as i64) < 0
         {
             return Err(Errno::EINVAL.into());
         }
         let buffers = match block.operation {
-            READ_VECTORS | WRITE_VECTORS => {
+            IOCB_CMD_PREADV | IOCB_CMD_PWRITEV => {
                 self.vectors(Array { first: Ptr::new(block.buffer.address), count: block.buffer.len })?
             }
             _ => vec![block.buffer],
@@ -123,15 +123,17 @@ impl Call<'_> {
         let offset = block.offset;
         require_alignment(&target, offset, &buffers)?;
         let work = match block.operation {
-            READ | READ_VECTORS if target.may_read() => AioWork::Read { offset, buffers },
-            WRITE | WRITE_VECTORS if target.may_write() => {
+            IOCB_CMD_PREAD | IOCB_CMD_PREADV if target.may_read() => AioWork::Read { offset, buffers },
+            IOCB_CMD_PWRITE | IOCB_CMD_PWRITEV if target.may_write() => {
                 self.announce_entry(FileCall::Write, &file.entry);
                 let bytes = self.gather(&buffers)?;
                 AioWork::Write { offset, bytes, appends: flags.has(libc::O_APPEND), sync: sync_scope(flags) }
             }
-            READ | READ_VECTORS | WRITE | WRITE_VECTORS => return Err(Errno::EBADF.into()),
-            SYNC => AioWork::Sync(SyncScope::All),
-            SYNC_DATA => AioWork::Sync(SyncScope::Data),
+            IOCB_CMD_PREAD | IOCB_CMD_PREADV | IOCB_CMD_PWRITE | IOCB_CMD_PWRITEV => {
+                return Err(Errno::EBADF.into());
+            }
+            IOCB_CMD_FSYNC => AioWork::Sync(SyncScope::All),
+            IOCB_CMD_FDSYNC => AioWork::Sync(SyncScope::Data),
             _ => return Err(Errno::EINVAL.into()),
         };
         if matches!(work, AioWork::Sync(_) | AioWork::Write { sync: Some(_), .. }) {

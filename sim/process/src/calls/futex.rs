@@ -7,9 +7,7 @@ use super::arguments::{FutexOperation, Pid, Variadic};
 use super::{Call, Exception, Reply, never_restart};
 use crate::abi::{Ptr, Span, Timespec};
 use crate::clock::Deadline;
-use crate::futex::{FutexKey, RobustList};
-
-const ANY_BITS: u32 = u32::MAX;
+use crate::futex::{FUTEX_BITSET_MATCH_ANY, FutexKey, RobustList};
 
 impl Call<'_> {
     /// `limit` is the timeout of a wait, or the most waiters of `other`.
@@ -37,25 +35,27 @@ impl Call<'_> {
                 Err(Errno::EAGAIN.into())
             }
             libc::FUTEX_WAIT => {
-                self.wait_on_futex(key, ANY_BITS, self.after(timeout)?.map(Deadline::Monotonic)).await
+                self.wait_on_futex(key, FUTEX_BITSET_MATCH_ANY, self.after(timeout)?.map(Deadline::Monotonic))
+                    .await
             }
             libc::FUTEX_WAIT_BITSET => {
                 self.wait_on_futex(key, third, self.duration(timeout)?.map(on_clock)).await
             }
             libc::FUTEX_WAKE => {
                 self.kernel.scheduler.note_futex_wake(self.thread);
-                Ok(wake(&key, value, ANY_BITS))
+                Ok(wake(&key, value, FUTEX_BITSET_MATCH_ANY))
             }
             libc::FUTEX_WAKE_BITSET => Ok(wake(&key, value, third)),
             libc::FUTEX_CMP_REQUEUE if self.tracee.load(word)? != third => Err(Errno::EAGAIN.into()),
             libc::FUTEX_REQUEUE | libc::FUTEX_CMP_REQUEUE => {
-                let woken = queue.wake(self.thread, &key, value, ANY_BITS);
+                let woken = queue.wake(self.thread, &key, value, FUTEX_BITSET_MATCH_ANY);
                 Ok(woken + queue.requeue(self.thread, &key, limit.int() as u32, other))
             }
             libc::FUTEX_WAKE_OP => {
                 let holds = self.operate(other, third)?;
-                let of_other = || wake(&FutexKey::new(other, is_shared), limit.int() as u32, ANY_BITS);
-                Ok(wake(&key, value, ANY_BITS) + if holds { of_other() } else { 0 })
+                let of_other =
+                    || wake(&FutexKey::new(other, is_shared), limit.int() as u32, FUTEX_BITSET_MATCH_ANY);
+                Ok(wake(&key, value, FUTEX_BITSET_MATCH_ANY) + if holds { of_other() } else { 0 })
             }
             libc::FUTEX_LOCK_PI => {
                 self.lock_futex(word, is_shared, self.duration(timeout)?.map(Deadline::Wall)).await
@@ -71,7 +71,7 @@ impl Call<'_> {
             }
             libc::FUTEX_UNLOCK_PI => {
                 // While the mark of waiters stays, no thread takes the lock without a call.
-                let has_waiter = wake(&key, 1, ANY_BITS) > 0;
+                let has_waiter = wake(&key, 1, FUTEX_BITSET_MATCH_ANY) > 0;
                 self.put(word, if has_waiter { libc::FUTEX_WAITERS } else { 0 })
             }
             _ => Err(Exception::Unsupported(Some("requeueing with priority inheritance"))),
@@ -124,7 +124,7 @@ impl Call<'_> {
                 Err(Errno::EAGAIN) => self.put(word, self.tracee.load(word)? | libc::FUTEX_WAITERS)?,
                 locked => return Ok(locked.map(|()| 0)?),
             };
-            match self.wait_on_futex(FutexKey::new(word, is_shared), ANY_BITS, deadline).await {
+            match self.wait_on_futex(FutexKey::new(word, is_shared), FUTEX_BITSET_MATCH_ANY, deadline).await {
                 // The C library expects no `EINTR` here.
                 Err(Exception::Restart | Exception::Error(Errno::EINTR)) => return Err(Exception::Repeat),
                 woken => woken?,

@@ -16,8 +16,6 @@ use crate::signal::Signal;
 
 /// The size of the disk's sectors. Under `O_DIRECT`, each offset, length and address must be a multiple (open(2)).
 pub(super) const DIRECT_ALIGNMENT: u64 = 512;
-/// `IOV_MAX`.
-const VECTORS_MAX: u64 = 1024;
 
 /// `struct signalfd_siginfo` of `include/uapi/linux/signalfd.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -71,7 +69,7 @@ pub(super) fn require_alignment(description: &Description, offset: u64, buffers:
 impl Call<'_> {
     /// Reads an array of `struct iovec`.
     pub(super) fn vectors(&self, array: Array<Span>) -> nix::Result<Vec<Span>> {
-        if array.count > VECTORS_MAX {
+        if array.count > libc::UIO_MAXIOV as u64 {
             return Err(Errno::EINVAL);
         }
         self.tracee.load_all(array.first, array.count as usize)

@@ -15,12 +15,12 @@ use super::{Call, Patience, Reply, never_restart};
 use crate::abi::{PAGE_BYTES, Ptr, SECOND};
 use crate::credentials::Principal;
 use crate::files::host_errno;
-use crate::ipc::{IpcObject, SEMAPHORE_MAX, Segment, SemaphoreSet, SemaphoreWait};
+use crate::ipc::{IpcObject, SEMVMX, Segment, SemaphoreSet, SemaphoreWait};
 use crate::trace::Region;
 
 // The defaults in `include/uapi/linux/sem.h`.
-const SET_SIZE_MAX: u64 = 32_000;
-const OPERATIONS_MAX: u64 = 500;
+const SEMMSL: u64 = 32_000;
+const SEMOPM: u64 = 500;
 /// The C library may add this to a command (`include/uapi/linux/ipc.h`).
 const IPC_64: i32 = 0x100;
 /// The mode bit of a removed segment (`ipc/shm.c`).
@@ -202,7 +202,7 @@ impl Call<'_> {
     }
 
     pub(super) fn find_semaphores(&self, key: i32, size: u32, flags: Flags) -> Reply {
-        let size = Some(u64::from(size)).filter(|size| *size <= SET_SIZE_MAX).ok_or(Errno::EINVAL)?;
+        let size = Some(u64::from(size)).filter(|size| *size <= SEMMSL).ok_or(Errno::EINVAL)?;
         let zeros = || RefCell::new(vec![0; size as usize]);
         let set = || SemaphoreSet {
             values: zeros(),
@@ -222,7 +222,7 @@ impl Call<'_> {
     ) -> Reply {
         let operations = match list.count as u32 as u64 {
             0 => return Err(Errno::EINVAL.into()),
-            count @ ..=OPERATIONS_MAX => self.tracee.load_all(list.first, count as usize)?,
+            count @ ..=SEMOPM => self.tracee.load_all(list.first, count as usize)?,
             _ => return Err(Errno::E2BIG.into()),
         };
         let object = self.kernel.ipc.semaphores.get(id)?;
@@ -254,7 +254,7 @@ impl Call<'_> {
                 set.waiters.borrow_mut().insert(self.thread.id, wait);
                 return Err(Errno::EAGAIN);
             }
-            if *value > SEMAPHORE_MAX {
+            if *value > SEMVMX {
                 return Err(Errno::ERANGE);
             }
         }
@@ -319,7 +319,7 @@ impl Call<'_> {
     }
 
     fn set_semaphores(&self, set: &SemaphoreSet, first: usize, values: &[i32]) -> Reply {
-        if values.iter().any(|value| !(0..=SEMAPHORE_MAX).contains(value)) {
+        if values.iter().any(|value| !(0..=SEMVMX).contains(value)) {
             return Err(Errno::ERANGE.into());
         }
         let indices = first..first + values.len();

@@ -14,12 +14,10 @@ use crate::descriptor::Description;
 use crate::gap::Feature;
 use crate::socket::{Ancillary, Envelope, Identity, Received};
 
-/// `SCM_MAX_FD` of `include/net/scm.h`.
-const RIGHTS_MAX: usize = 253;
+/// From `include/net/scm.h`.
+const SCM_MAX_FD: usize = 253;
 /// `net.core.optmem_max`.
 const ANCILLARY_BYTES_MAX: u64 = 20_480;
-/// `UIO_MAXIOV`.
-const MESSAGES_MAX: u32 = 1024;
 
 /// `struct user_msghdr` of `include/linux/socket.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -84,7 +82,7 @@ impl AncillaryBuffer {
 }
 
 fn entries(array: Array<MessageOfMany>) -> impl Iterator<Item = Ptr<MessageOfMany>> {
-    let count = MESSAGES_MAX.min(array.count as u32) as usize;
+    let count = (array.count as u32).min(libc::UIO_MAXIOV as u32) as usize;
     (0..count).map(move |index| array.first.field(index * size_of::<MessageOfMany>()))
 }
 
@@ -182,7 +180,7 @@ impl Call<'_> {
                 (libc::SOL_SOCKET, libc::SCM_RIGHTS) => {
                     let rights = envelope.rights.get_mut();
                     let numbers = data.as_chunks().0;
-                    if rights.len() + numbers.len() > RIGHTS_MAX {
+                    if rights.len() + numbers.len() > SCM_MAX_FD {
                         return Err(Errno::EINVAL.into());
                     }
                     for number in numbers {

@@ -16,8 +16,8 @@ use crate::descriptor::Object;
 use crate::files::{Entry, Location, Storage};
 use crate::procfs::KernelFile;
 
-/// The kernel's `O_LARGEFILE`, which it sets on each file of a program of 64 bits. The C library's is 0.
-const LARGE_FILE: i32 = 0o100_000;
+/// The kernel sets it on each file of a program of 64 bits. The C library's is 0.
+const O_LARGEFILE: i32 = 0o100_000;
 
 impl Call<'_> {
     /// Reads a string with its final zero.
@@ -68,7 +68,7 @@ impl Call<'_> {
     pub(super) async fn open(&self, path: PathAt, flags: Flags, mode: Mode) -> Reply {
         const WITH_PATH: i32 = libc::O_PATH | libc::O_DIRECTORY | libc::O_NOFOLLOW | libc::O_CLOEXEC;
         let is_path = flags.has(libc::O_PATH);
-        let flags = if is_path { flags.0 & WITH_PATH } else { flags.0 | LARGE_FILE };
+        let flags = if is_path { flags.0 & WITH_PATH } else { flags.0 | O_LARGEFILE };
         let (start, text) = self.start_of(path)?;
         self.free_descriptor(0)?;
         let opening = self.caller().entry_to_open(&start, &text, flags, mode.0)?;

@@ -12,7 +12,7 @@ use crate::descriptor::Object;
 use crate::limits::{Excess, THREADS_MAX};
 use crate::process::{Exit, Process};
 use crate::scheduler::State;
-use crate::signal::SIGNAL_MAX;
+use crate::signal::SIGRTMAX;
 use crate::thread::Thread;
 
 const NAMESPACES: i32 = libc::CLONE_NEWUSER
@@ -84,7 +84,7 @@ impl Call<'_> {
         let child = parent.fork(id, self.kernel.now(), self.thread.id);
         child
             .exit_signal
-            .set(Some(flags.0 & libc::CSIGNAL).filter(|number| *number <= SIGNAL_MAX).unwrap_or(0));
+            .set(Some(flags.0 & libc::CSIGNAL).filter(|number| *number <= SIGRTMAX).unwrap_or(0));
         if flags.has(libc::CLONE_VM) {
             child.space.replace(parent.space());
         }

@@ -117,12 +117,12 @@ impl Call<'_> {
 
     /// The disk ignores it, as Linux's scheduler `none` does.
     pub(super) fn set_io_priority(&self, which: u32, id: Pid, priority: u16) -> Reply {
-        const LEVEL_BITS: u16 = 13;
-        const REAL_TIME: u16 = 1;
-        const IDLE: u16 = 3;
-        match priority >> LEVEL_BITS {
-            REAL_TIME => return Err(Errno::EPERM.into()),
-            class if class > IDLE => return Err(Errno::EINVAL.into()),
+        const IOPRIO_CLASS_SHIFT: u16 = 13;
+        const IOPRIO_CLASS_RT: u16 = 1;
+        const IOPRIO_CLASS_IDLE: u16 = 3;
+        match priority >> IOPRIO_CLASS_SHIFT {
+            IOPRIO_CLASS_RT => return Err(Errno::EPERM.into()),
+            class if class > IOPRIO_CLASS_IDLE => return Err(Errno::EINVAL.into()),
             _ => {}
         }
         for thread in self.threads_by_kind(which.wrapping_sub(1), id)? {

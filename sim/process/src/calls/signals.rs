@@ -13,7 +13,7 @@ use crate::abi::{Ptr, SignalRecord};
 use crate::clock::Deadline;
 use crate::descriptor::Object;
 use crate::process::INIT;
-use crate::signal::{Disposition, SIGNAL_MAX, Signal, SignalAction, SignalSet, bit};
+use crate::signal::{Disposition, SIGRTMAX, Signal, SignalAction, SignalSet, bit};
 
 /// The size of the kernel's set of signals.
 const SET_BYTES: u64 = size_of::<SignalSet>() as u64;
@@ -26,7 +26,7 @@ impl Call<'_> {
         old: Ptr<SignalAction>,
     ) -> Reply {
         let process = &self.thread.process;
-        if !(1..=SIGNAL_MAX).contains(&signal) {
+        if !(1..=SIGRTMAX).contains(&signal) {
             return Err(Errno::EINVAL.into());
         }
         let before = process.action(signal);
@@ -202,5 +202,5 @@ impl Call<'_> {
 
 /// Signal 0 only tests that the receiver exists.
 fn is_real(signal: Signal) -> nix::Result<bool> {
-    if (0..=SIGNAL_MAX).contains(&signal.number) { Ok(signal.number != 0) } else { Err(Errno::EINVAL) }
+    if (0..=SIGRTMAX).contains(&signal.number) { Ok(signal.number != 0) } else { Err(Errno::EINVAL) }
 }

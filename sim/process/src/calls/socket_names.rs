@@ -93,8 +93,8 @@ impl Call<'_> {
         request: u32,
         argument: Variadic,
     ) -> Option<Reply> {
-        /// `SIOCATMARK` of `include/uapi/asm-generic/sockios.h`.
-        const AT_URGENT_MARK: u64 = 0x8905;
+        /// From `include/uapi/asm-generic/sockios.h`.
+        const SIOCATMARK: u64 = 0x8905;
         let count = |count: usize| match socket.state() {
             State::Listening => Err(Errno::EINVAL.into()),
             _ => self.put(argument.pointer(), count as i32),
@@ -103,7 +103,7 @@ impl Call<'_> {
         Some(match u64::from(request) {
             libc::FIONREAD => count(socket.unread()),
             libc::TIOCOUTQ | libc::SIOCOUTQNSD => count(socket.unsent()),
-            AT_URGENT_MARK => count(0),
+            SIOCATMARK => count(0),
             libc::SIOCGIFCONF => self.list_interfaces(argument.pointer()),
             libc::SIOCGIFNAME => self.name_interface(argument.pointer()),
             libc::SIOCGIFINDEX => describe(|it| bytes_of(&it.index).to_vec()),

@@ -12,20 +12,20 @@ use crate::abi::{Ptr, Span};
 use crate::descriptor::Object;
 use crate::gap::Feature;
 use crate::observer::Observation;
-use crate::socket::{BACKLOG_MAX, Class, Directions, Socket, SocketName, UnixSocket};
+use crate::socket::{Class, Directions, SOMAXCONN, Socket, SocketName, UnixSocket};
 
 /// The flags that `socket` takes in its type. They equal those of `open`.
 const FLAGS: i32 = libc::SOCK_NONBLOCK | libc::SOCK_CLOEXEC;
-/// `SOCK_MAX` of `include/linux/net.h`.
-const KINDS: i32 = 11;
-/// `AF_MAX` of `include/linux/socket.h`.
-const FAMILIES: i32 = 46;
+/// From `include/linux/net.h`.
+const SOCK_MAX: i32 = 11;
+/// From `include/linux/socket.h`.
+const AF_MAX: i32 = 46;
 
 fn class(Family(family): Family, kind: SocketType, protocol: i32) -> Result<Class, Exception> {
     let kind = kind.0 & !FLAGS;
     let with = |kind, protocol| Ok(Class { family, kind, protocol });
     let errno = match family {
-        _ if !(0..KINDS).contains(&kind) => Errno::EINVAL,
+        _ if !(0..SOCK_MAX).contains(&kind) => Errno::EINVAL,
         libc::AF_INET | libc::AF_INET6 => match (kind, protocol) {
             (libc::SOCK_STREAM, 0 | libc::IPPROTO_TCP) => return with(kind, libc::IPPROTO_TCP),
             (libc::SOCK_DGRAM, 0 | libc::IPPROTO_UDP) => return with(kind, libc::IPPROTO_UDP),
@@ -50,7 +50,7 @@ fn class(Family(family): Family, kind: SocketType, protocol: i32) -> Result<Clas
             _ => Errno::ESOCKTNOSUPPORT,
         },
         libc::AF_PACKET => Errno::EPERM,
-        _ if (1..FAMILIES).contains(&family) => {
+        _ if (1..AF_MAX).contains(&family) => {
             return Err(Exception::Lacks(Feature::AddressFamily(family), Errno::EAFNOSUPPORT));
         }
         _ => Errno::EAFNOSUPPORT,
@@ -122,7 +122,7 @@ impl Call<'_> {
 
     pub(super) fn listen(&self, descriptor: Fd, backlog: u32) -> Reply {
         let socket = self.socket_of(descriptor)?;
-        socket.listen(BACKLOG_MAX.min(backlog as usize), &self.caller())?;
+        socket.listen(SOMAXCONN.min(backlog as usize), &self.caller())?;
         if let Some(address) = listening_address(&*socket) {
             (self.kernel.observer)(Observation::Listens(address));
         }

@@ -25,8 +25,8 @@ pub(super) struct Timezone {
 
 impl Call<'_> {
     pub(super) fn clock(&self, Clock(id): Clock) -> nix::Result<TimeSource> {
-        /// In the id of a clock of CPU time: `CPUCLOCK_PERTHREAD_MASK` of `include/linux/posix-timers.h`.
-        const OF_THREAD: i32 = 4;
+        /// A bit in the id of a clock of CPU time (`include/linux/posix-timers.h`).
+        const CPUCLOCK_PERTHREAD_MASK: i32 = 4;
         // The other bits of such an id are the inverted id of its owner.
         let owner = Pid(!(id >> 3));
         let nanos = match id {
@@ -42,7 +42,9 @@ impl Call<'_> {
             libc::CLOCK_PROCESS_CPUTIME_ID => Ok(Rc::clone(&self.thread.process.cpu_nanos)),
             libc::CLOCK_THREAD_CPUTIME_ID => Ok(Rc::clone(&self.thread.cpu_nanos)),
             0.. => Err(Errno::EINVAL),
-            _ if id & OF_THREAD != 0 => self.named_thread(owner).map(|thread| Rc::clone(&thread.cpu_nanos)),
+            _ if id & CPUCLOCK_PERTHREAD_MASK != 0 => {
+                self.named_thread(owner).map(|thread| Rc::clone(&thread.cpu_nanos))
+            }
             _ => self.named_process(owner).map(|process| Rc::clone(&process.cpu_nanos)),
         };
         nanos.map(TimeSource::Cpu).or(Err(Errno::EINVAL))

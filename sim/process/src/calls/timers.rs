@@ -13,7 +13,7 @@ use crate::abi::{Ptr, SECOND, SignalEvent, TimeStruct, TimerSetting, Timespec, T
 use crate::descriptor::{Counter, Description, Object, TimerFile};
 use crate::kernel::Kernel;
 use crate::process::{ProcessTimer, TimerKey};
-use crate::signal::{SIGNAL_MAX, Signal};
+use crate::signal::{SIGRTMAX, Signal};
 use crate::timer::{Setting, TimeSource, Timer};
 
 impl Call<'_> {
@@ -91,7 +91,7 @@ impl Call<'_> {
         };
         let thread = match event.method {
             libc::SIGEV_NONE => None,
-            _ if !(1..=SIGNAL_MAX).contains(&event.signal) => return Err(Errno::EINVAL.into()),
+            _ if !(1..=SIGRTMAX).contains(&event.signal) => return Err(Errno::EINVAL.into()),
             libc::SIGEV_SIGNAL => None,
             libc::SIGEV_THREAD_ID => Some(
                 self.kernel

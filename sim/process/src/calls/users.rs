@@ -12,14 +12,14 @@ use super::{Call, Exception, Reply};
 use crate::abi::Ptr;
 use crate::credentials::{Capability, CapabilitySets, Credentials, Ids, Principal};
 use crate::gap::Feature;
-use crate::signal::SIGNAL_MAX;
-use crate::thread::NAME_BYTES_MAX;
+use crate::signal::SIGRTMAX;
+use crate::thread::TASK_COMM_LEN;
 
-/// `_LINUX_CAPABILITY_VERSION_3` of `include/uapi/linux/capability.h`. The first version has half the bits.
-const CAPABILITY_VERSION: u32 = 0x2008_0522;
-const OLDER_CAPABILITY_VERSIONS: [u32; 2] = [0x1998_0330, 0x2007_1026];
-/// `CAP_LAST_CAP` of that header.
-const LAST_CAPABILITY: u64 = 40;
+// From `include/uapi/linux/capability.h`. The first version has half the bits.
+const _LINUX_CAPABILITY_VERSION_1: u32 = 0x1998_0330;
+const _LINUX_CAPABILITY_VERSION_2: u32 = 0x2007_1026;
+const _LINUX_CAPABILITY_VERSION_3: u32 = 0x2008_0522;
+const CAP_LAST_CAP: u64 = 40;
 
 /// The options of `prctl` that a program can only read back: how to set each, how to get it, and its default.
 const KEPT_OPTIONS: [(i32, i32, u64); 3] = [
@@ -28,8 +28,8 @@ const KEPT_OPTIONS: [(i32, i32, u64); 3] = [
     (libc::PR_SET_TIMERSLACK, libc::PR_GET_TIMERSLACK, 50_000),
 ];
 
-/// `NGROUPS_MAX` of `include/uapi/linux/limits.h`.
-const GROUPS_MAX: usize = 65_536;
+/// From `include/uapi/linux/limits.h`.
+const NGROUPS_MAX: usize = 65_536;
 
 /// `struct __user_cap_data_struct` of `include/uapi/linux/capability.h`: 32 bits of each set.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -94,7 +94,7 @@ impl Call<'_> {
         self.credentials().require(Capability::Setgid)?;
         let mut groups = match usize::try_from(count) {
             Ok(0) => Vec::new(),
-            Ok(count @ ..=GROUPS_MAX) => self.tracee.load_all(list, count)?,
+            Ok(count @ ..=NGROUPS_MAX) => self.tracee.load_all(list, count)?,
             _ => return Err(Errno::EINVAL.into()),
         };
         groups.sort_unstable();
@@ -105,9 +105,9 @@ impl Call<'_> {
     /// How many words each set of capabilities has in the caller's version. It learns ours if that is unknown.
     fn capability_words(&self, header: Ptr<u32>) -> Result<usize, Exception> {
         match self.tracee.load(header)? {
-            version if version == OLDER_CAPABILITY_VERSIONS[0] => Ok(1),
-            version if version == OLDER_CAPABILITY_VERSIONS[1] || version == CAPABILITY_VERSION => Ok(2),
-            _ => self.put(header, CAPABILITY_VERSION).and(Err(Errno::EINVAL.into())),
+            _LINUX_CAPABILITY_VERSION_1 => Ok(1),
+            _LINUX_CAPABILITY_VERSION_2 | _LINUX_CAPABILITY_VERSION_3 => Ok(2),
+            _ => self.put(header, _LINUX_CAPABILITY_VERSION_3).and(Err(Errno::EINVAL.into())),
         }
     }
 
@@ -145,15 +145,15 @@ impl Call<'_> {
         let process = &self.thread.process;
         match option {
             libc::PR_SET_NAME => {
-                let bytes = self.tracee.read_some(argument.0, NAME_BYTES_MAX);
+                let bytes = self.tracee.read_some(argument.0, TASK_COMM_LEN - 1);
                 self.thread.set_name(bytes.split(|byte| *byte == 0).next().unwrap_or_default());
             }
             libc::PR_GET_NAME => {
                 let mut name = self.thread.name.borrow().clone();
-                name.resize(NAME_BYTES_MAX + 1, 0);
+                name.resize(TASK_COMM_LEN, 0);
                 return self.put_all(argument.pointer(), &name);
             }
-            libc::PR_SET_PDEATHSIG if argument.0 > SIGNAL_MAX as u64 => return Err(Errno::EINVAL.into()),
+            libc::PR_SET_PDEATHSIG if argument.0 > SIGRTMAX as u64 => return Err(Errno::EINVAL.into()),
             libc::PR_SET_PDEATHSIG => process.parent_death_signal.set(argument.int()),
             libc::PR_GET_PDEATHSIG => {
                 return self.put_required(argument.pointer(), process.parent_death_signal.get());
@@ -165,7 +165,7 @@ impl Call<'_> {
             libc::PR_CAPBSET_DROP if !self.credentials().has(Capability::Setpcap) => {
                 return Err(Errno::EPERM.into());
             }
-            libc::PR_CAPBSET_READ | libc::PR_CAPBSET_DROP if argument.0 > LAST_CAPABILITY => {
+            libc::PR_CAPBSET_READ | libc::PR_CAPBSET_DROP if argument.0 > CAP_LAST_CAP => {
                 return Err(Errno::EINVAL.into());
             }
             libc::PR_CAPBSET_READ => return Ok(self.credentials().bounding_set >> argument.0 & 1),

@@ -20,10 +20,10 @@ use crate::process::{INIT, UMASK};
 use crate::procfs::{self, KernelFile};
 use crate::thread::Thread;
 
-/// `MAXSYMLINKS` of `include/linux/namei.h`.
-const LINKS_MAX: u32 = 40;
-/// `NAME_MAX` of `include/uapi/linux/limits.h`.
-const NAME_BYTES_MAX: usize = 255;
+/// From `include/linux/namei.h`.
+const MAXSYMLINKS: u32 = 40;
+/// From `include/uapi/linux/limits.h`.
+const NAME_MAX: usize = 255;
 
 /// The one who uses the tree.
 #[derive(Clone, Copy)]
@@ -81,7 +81,7 @@ impl Walk<'_> {
 
     pub(super) fn count_link(&mut self) -> nix::Result<()> {
         self.followed_links += 1;
-        if self.followed_links > LINKS_MAX { Err(Errno::ELOOP) } else { Ok(()) }
+        if self.followed_links > MAXSYMLINKS { Err(Errno::ELOOP) } else { Ok(()) }
     }
 
     /// The end of a link. Any other entry is its own end.
@@ -186,7 +186,7 @@ impl<'a> Caller<'a> {
         match name.as_bytes() {
             b"." => Ok(Rc::clone(folder)),
             b".." => Ok(folder.parent()),
-            long if long.len() > NAME_BYTES_MAX => Err(Errno::ENAMETOOLONG),
+            long if long.len() > NAME_MAX => Err(Errno::ENAMETOOLONG),
             _ if folder.inode.volume.is_some() => folder.child(self.base(), name),
             _ => folder.cached(name).map_or_else(|| self.lookup_in_kernel(folder, name), Ok),
         }

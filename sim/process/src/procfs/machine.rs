@@ -8,7 +8,7 @@ use crate::inotify::QUEUED_EVENTS_MAX;
 use crate::kernel::{Kernel, RELEASE};
 use crate::limits::THREADS_MAX;
 use crate::resources::DESCRIPTORS_MAX;
-use crate::socket::{BACKLOG_MAX, EPHEMERAL_PORTS};
+use crate::socket::{EPHEMERAL_PORTS, SOMAXCONN};
 use crate::trace;
 
 const CORES: &str = "/sys/devices/system/cpu";
@@ -68,7 +68,7 @@ const FILES: &[(&str, Line)] = &[
     ("/proc/sys/kernel/random/boot_id", |kernel| uuid(kernel.boot_id)),
     ("/proc/sys/kernel/random/uuid", |kernel| uuid(kernel.random.bytes())),
     ("/proc/sys/kernel/threads-max", |_| THREADS_MAX.to_string()),
-    ("/proc/sys/net/core/somaxconn", |_| BACKLOG_MAX.to_string()),
+    ("/proc/sys/net/core/somaxconn", |_| SOMAXCONN.to_string()),
     ("/proc/sys/net/ipv4/ip_local_port_range", |_| {
         format!("{}\t{}", EPHEMERAL_PORTS.start, EPHEMERAL_PORTS.end - 1)
     }),

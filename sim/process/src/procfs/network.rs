@@ -24,11 +24,10 @@ pub(super) const FILES: &[(&str, Text)] = &[
     ("unix", unix),
 ];
 
-/// `__SO_ACCEPTCON` of `include/uapi/linux/net.h`.
-const ACCEPTS_CONNECTIONS: u32 = 1 << 16;
-/// `SS_UNCONNECTED` and `SS_CONNECTED` of the same header.
-const UNCONNECTED: u8 = 1;
-const CONNECTED: u8 = 3;
+// From `include/uapi/linux/net.h`.
+const __SO_ACCEPTCON: u32 = 1 << 16;
+const SS_UNCONNECTED: u8 = 1;
+const SS_CONNECTED: u8 = 3;
 
 /// The open sockets of a family, by their inode numbers.
 fn sockets(kernel: &Kernel, family: i32) -> BTreeMap<u64, Rc<dyn Socket>> {
@@ -99,8 +98,8 @@ fn internet(kernel: &Kernel, family: i32, kind: i32) -> String {
 fn unix(kernel: &Kernel) -> String {
     let mut text = "Num       RefCount Protocol Flags    Type St Inode Path\n".to_owned();
     for (inode, socket) in sockets(kernel, libc::AF_UNIX) {
-        let flags = if socket.state() == State::Listening { ACCEPTS_CONNECTIONS } else { 0 };
-        let state = if socket.state() == State::Established { CONNECTED } else { UNCONNECTED };
+        let flags = if socket.state() == State::Listening { __SO_ACCEPTCON } else { 0 };
+        let state = if socket.state() == State::Established { SS_CONNECTED } else { SS_UNCONNECTED };
         let kind = socket.class().kind;
         let path = match socket.local_name() {
             SocketName::Unix(name) if !name.is_empty() => {

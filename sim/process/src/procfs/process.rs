@@ -17,7 +17,7 @@ use crate::kernel::Kernel;
 use crate::process::Process;
 use crate::resources::RESOURCES;
 use crate::scheduler::State;
-use crate::signal::{Disposition, SIGNAL_MAX, bit};
+use crate::signal::{Disposition, SIGRTMAX, bit};
 use crate::thread::Thread;
 use crate::trace::Region;
 
@@ -210,7 +210,7 @@ impl Task {
     /// The signals that are pending for the thread, blocked, ignored, and handled.
     fn signal_sets(&self) -> [u64; 4] {
         let select =
-            |holds: &dyn Fn(i32) -> bool| (1..=SIGNAL_MAX).filter(|number| holds(*number)).map(bit).sum();
+            |holds: &dyn Fn(i32) -> bool| (1..=SIGRTMAX).filter(|number| holds(*number)).map(bit).sum();
         [
             self.thread.as_ref().map_or(0, |thread| thread.signals.mask()),
             self.thread.as_ref().map_or(0, |thread| thread.tracee.blocked_signals()),

@@ -40,8 +40,8 @@ use crate::descriptor::Description;
 use crate::files::Caller;
 use crate::hosts::Hosts;
 
-/// `net.core.somaxconn`.
-pub(crate) const BACKLOG_MAX: usize = 4096;
+/// The default of `net.core.somaxconn`.
+pub(crate) const SOMAXCONN: usize = 4096;
 /// `net.ipv4.ip_local_port_range`. It ends where the ports of [`program::net`] begin.
 pub(crate) const EPHEMERAL_PORTS: Range<u16> = 32_768..49_152;
 

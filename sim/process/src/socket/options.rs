@@ -18,9 +18,9 @@ const BUFFER_BYTES: i32 = 212_992;
 const TCP_SEND_BUFFER_BYTES: i32 = 192 << 10;
 /// The default of `net.ipv4.tcp_rmem`.
 const TCP_RECEIVE_BUFFER_BYTES: i32 = 128 << 10;
-/// `SOCK_MIN_SNDBUF` and `SOCK_MIN_RCVBUF` of `include/net/sock.h`.
-const SEND_BUFFER_BYTES_MIN: i32 = 4608;
-const RECEIVE_BUFFER_BYTES_MIN: i32 = 2304;
+// From `include/net/sock.h`.
+const SOCK_MIN_SNDBUF: i32 = 4608;
+const SOCK_MIN_RCVBUF: i32 = 2304;
 /// `TCP_CA_NAME_MAX` of `include/net/tcp.h`.
 const CONGESTION_CONTROL: &[u8; 16] = b"cubic\0\0\0\0\0\0\0\0\0\0\0";
 
@@ -76,7 +76,7 @@ fn effective(class: Class, level: i32, option: i32) -> Option<Shape> {
         (SOL_SOCKET, libc::SO_LINGER) => Shape::Linger,
         (SOL_SOCKET, libc::SO_SNDBUF) => Shape::Buffer {
             default: if class.is_tcp() { TCP_SEND_BUFFER_BYTES } else { BUFFER_BYTES },
-            min: SEND_BUFFER_BYTES_MIN,
+            min: SOCK_MIN_SNDBUF,
         },
         (IPPROTO_TCP, libc::TCP_KEEPIDLE) => within(7200, 1, 32_767),
         (IPPROTO_TCP, libc::TCP_KEEPINTVL) => within(75, 1, 32_767),
@@ -112,7 +112,7 @@ fn harmless(class: Class, level: i32, option: i32) -> Option<Shape> {
         (SOL_SOCKET, libc::SO_INCOMING_CPU | libc::SO_MAX_PACING_RATE) => number(-1),
         (SOL_SOCKET, libc::SO_RCVBUF) => Shape::Buffer {
             default: if class.is_tcp() { TCP_RECEIVE_BUFFER_BYTES } else { BUFFER_BYTES },
-            min: RECEIVE_BUFFER_BYTES_MIN,
+            min: SOCK_MIN_RCVBUF,
         },
         (IPPROTO_IP, libc::IP_TTL) | (IPPROTO_IPV6, libc::IPV6_UNICAST_HOPS) => within(HOP_LIMIT, -1, 255),
         (IPPROTO_IP, libc::IP_MULTICAST_TTL) | (IPPROTO_IPV6, libc::IPV6_MULTICAST_HOPS) => {

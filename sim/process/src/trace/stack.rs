@@ -22,8 +22,7 @@ use crate::abi::{PAGE_BYTES, Ptr};
 const PLATFORM: &[u8] = b"x86_64\0";
 /// The frame of a signal holds the host's registers. With AVX-512 it takes 3 632 bytes.
 const SIGNAL_FRAME_BYTES_MAX: u64 = 4096;
-/// `USER_HZ`.
-const TICKS_PER_SECOND: u64 = 100;
+const USER_HZ: u64 = 100;
 
 /// An entry of the auxiliary vector, as `create_elf_tables` in `fs/binfmt_elf.c` writes it.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -92,7 +91,7 @@ fn auxiliary_vector(
         (libc::AT_MINSIGSTKSZ, SIGNAL_FRAME_BYTES_MAX),
         (libc::AT_HWCAP, cpuid::answer(1, 0)[cpuid::EDX].into()),
         (libc::AT_PAGESZ, PAGE_BYTES),
-        (libc::AT_CLKTCK, TICKS_PER_SECOND),
+        (libc::AT_CLKTCK, USER_HZ),
         (libc::AT_PHDR, placement.segment_headers),
         (libc::AT_PHENT, size_of::<SegmentHeader>() as u64),
         (libc::AT_PHNUM, placement.segment_count),

@@ -10,7 +10,8 @@ use nix::libc;
 use sim::fault::FileCall;
 
 use super::operation::{
-    DRAINS, Expiry, FIXED_FILE, LINKED_TIMEOUT, LINKS, LINKS_AFTER_FAILURE, Operation, TIMEOUT, Transfer,
+    Expiry, IORING_OP_LINK_TIMEOUT, IORING_OP_TIMEOUT, IOSQE_FIXED_FILE, IOSQE_IO_DRAIN, IOSQE_IO_HARDLINK,
+    IOSQE_IO_LINK, Operation, Transfer,
 };
 use crate::abi::Span;
 use crate::calls::arguments::Fd;
@@ -49,7 +50,7 @@ impl Call<'_> {
             taken += 1;
             let operation = self.operation(ring, &submission).map_err(|it| self.error_of_request(it));
             chain.push((ring.begin(submission), operation));
-            let is_last = submission.flags & (LINKS | LINKS_AFTER_FAILURE) == 0;
+            let is_last = submission.flags & (IOSQE_IO_LINK | IOSQE_IO_HARDLINK) == 0;
             if is_last && !self.start(ring, std::mem::take(&mut chain)).await && !ring.submits_all {
                 break;
             }
@@ -101,7 +102,7 @@ impl Call<'_> {
 }
 
 fn complete(ring: &Ring, number: u64, result: nix::Result<u64>) {
-    if ring.pending.borrow()[&number].submission.operation == TIMEOUT {
+    if ring.pending.borrow()[&number].submission.operation == IORING_OP_TIMEOUT {
         ring.timeouts.update(|count| count + 1);
     }
     ring.complete(number, to_register(result) as i32);
@@ -111,7 +112,8 @@ impl Chain {
     async fn run(&self, mut requests: VecDeque<Request>) {
         let mut is_broken = false;
         while let Some(request) = requests.pop_front() {
-            let limit = requests.pop_front_if(|next| next.pending.submission.operation == LINKED_TIMEOUT);
+            let limit =
+                requests.pop_front_if(|next| next.pending.submission.operation == IORING_OP_LINK_TIMEOUT);
             let outcome = match is_broken {
                 true => Either::Left(Err(Errno::ECANCELED)),
                 false => self.race(&request, limit.as_ref()).await,
@@ -121,7 +123,7 @@ impl Chain {
                 Either::Right(()) => (Err(Errno::ECANCELED), Errno::ETIME),
             };
             is_broken |=
-                request.has_failed(result) && request.pending.submission.flags & LINKS_AFTER_FAILURE == 0;
+                request.has_failed(result) && request.pending.submission.flags & IOSQE_IO_HARDLINK == 0;
             self.complete(&request, result);
             limit.iter().for_each(|limit| self.complete(limit, Err(of_limit)));
         }
@@ -165,13 +167,13 @@ impl Chain {
     /// Whether an earlier request must end first, because one of the two drains the ring.
     fn must_wait(&self, request: &Request) -> bool {
         let Some(ring) = self.ring.upgrade() else { return false };
-        let drains = |pending: &Pending| pending.submission.flags & DRAINS != 0;
+        let drains = |pending: &Pending| pending.submission.flags & IOSQE_IO_DRAIN != 0;
         let pending = ring.pending.borrow();
         pending.range(..request.number).any(|(_, earlier)| drains(earlier) || drains(&request.pending))
     }
 
     async fn perform(&self, request: &Request) -> nix::Result<u64> {
-        if request.pending.submission.operation != LINKED_TIMEOUT {
+        if request.pending.submission.operation != IORING_OP_LINK_TIMEOUT {
             self.kernel.changes.until(|| (!self.must_wait(request)).then_some(())).await;
         }
         let mut call = Call::new(&self.kernel, &self.thread, Origin::Ring(None));
@@ -203,7 +205,7 @@ impl Chain {
     fn target(&self, call: &Call<'_>, request: &Request) -> nix::Result<Rc<Description>> {
         let submission = &request.pending.submission;
         let fixed = || self.ring.upgrade()?.files.borrow().get(submission.descriptor as usize)?.clone();
-        match submission.flags & FIXED_FILE {
+        match submission.flags & IOSQE_FIXED_FILE {
             0 => call.description(Fd(submission.descriptor)).ok(),
             _ => fixed(),
         }

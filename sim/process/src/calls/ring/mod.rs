@@ -22,31 +22,28 @@ use crate::gap::Feature;
 use crate::ring::{COMPLETIONS, Ring, Word};
 use crate::signal::SignalSet;
 
-const SLOTS_MAX: u32 = 32_768;
-const FILES_MAX: u32 = 1 << 20;
+const IORING_MAX_ENTRIES: u32 = 32_768;
+const IORING_MAX_FIXED_FILES: u32 = 1 << 20;
 
-// Flags of io_uring_setup(2).
-const SIZES_COMPLETIONS: u32 = 1 << 3;
-const CLAMPS: u32 = 1 << 4;
-const SUBMITS_ALL: u32 = 1 << 7;
+const IORING_SETUP_CQSIZE: u32 = 1 << 3;
+const IORING_SETUP_CLAMP: u32 = 1 << 4;
+const IORING_SETUP_SUBMIT_ALL: u32 = 1 << 7;
 /// `ATTACH_WQ`, `COOP_TASKRUN`, `TASKRUN_FLAG`, `SINGLE_ISSUER` and `DEFER_TASKRUN` only spare the kernel work.
 const HINTS: u32 = 1 << 5 | 1 << 8 | 1 << 9 | 1 << 12 | 1 << 13;
 /// `SINGLE_MMAP`, `NODROP`, `SUBMIT_STABLE`, `RW_CUR_POS`, `FAST_POLL` and `EXT_ARG`.
 const FEATURES: u32 = 0b1111 | 1 << 5 | 1 << 8;
 
-// Flags of io_uring_enter(2).
-const WAITS: i32 = 1;
-const HAS_ARGUMENTS: i32 = 1 << 3;
+const IORING_ENTER_GETEVENTS: i32 = 1;
+const IORING_ENTER_EXT_ARG: i32 = 1 << 3;
 
-// Commands of io_uring_register(2).
-const REGISTER_BUFFERS: u32 = 0;
-const UNREGISTER_BUFFERS: u32 = 1;
-const REGISTER_FILES: u32 = 2;
-const UNREGISTER_FILES: u32 = 3;
-const REGISTER_COUNTER: u32 = 4;
-const UNREGISTER_COUNTER: u32 = 5;
-const UPDATE_FILES: u32 = 6;
-const PROBE: u32 = 8;
+const IORING_REGISTER_BUFFERS: u32 = 0;
+const IORING_UNREGISTER_BUFFERS: u32 = 1;
+const IORING_REGISTER_FILES: u32 = 2;
+const IORING_UNREGISTER_FILES: u32 = 3;
+const IORING_REGISTER_EVENTFD: u32 = 4;
+const IORING_UNREGISTER_EVENTFD: u32 = 5;
+const IORING_REGISTER_FILES_UPDATE: u32 = 6;
+const IORING_REGISTER_PROBE: u32 = 8;
 
 /// `struct io_uring_params`.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -115,25 +112,26 @@ impl Call<'_> {
 
     pub(super) fn set_up_ring(&self, slots: u32, pointer: Ptr<Parameters>) -> Reply {
         let given = self.tracee.load(pointer)?;
-        let unknown = given.flags & !(SIZES_COMPLETIONS | CLAMPS | SUBMITS_ALL | HINTS);
+        let unknown =
+            given.flags & !(IORING_SETUP_CQSIZE | IORING_SETUP_CLAMP | IORING_SETUP_SUBMIT_ALL | HINTS);
         if unknown != 0 {
             return Err(lacking("setup flags", unknown));
         }
         let rounded = |slots: u32, most: u32| match slots {
             0 => Err(Errno::EINVAL),
-            _ if slots > most && given.flags & CLAMPS == 0 => Err(Errno::EINVAL),
+            _ if slots > most && given.flags & IORING_SETUP_CLAMP == 0 => Err(Errno::EINVAL),
             _ => Ok(slots.min(most).next_power_of_two()),
         };
-        let submission_slots = rounded(slots, SLOTS_MAX)?;
-        let completion_slots = match given.flags & SIZES_COMPLETIONS {
+        let submission_slots = rounded(slots, IORING_MAX_ENTRIES)?;
+        let completion_slots = match given.flags & IORING_SETUP_CQSIZE {
             0 => 2 * submission_slots,
-            _ => rounded(given.completion_slots, 2 * SLOTS_MAX)?,
+            _ => rounded(given.completion_slots, 2 * IORING_MAX_ENTRIES)?,
         };
         if completion_slots < submission_slots || given.reserved != [0; 3] {
             return Err(Errno::EINVAL.into());
         }
         let mut ring = Ring::new(self.kernel, submission_slots, completion_slots)?;
-        ring.submits_all = given.flags & SUBMITS_ALL != 0;
+        ring.submits_all = given.flags & IORING_SETUP_SUBMIT_ALL != 0;
         let parameters = Parameters {
             submission_slots,
             completion_slots,
@@ -155,13 +153,13 @@ impl Call<'_> {
         argument: Variadic,
     ) -> Reply {
         let ring = self.ring(descriptor)?;
-        let flags = flags.allow_only(WAITS | HAS_ARGUMENTS)?;
+        let flags = flags.allow_only(IORING_ENTER_GETEVENTS | IORING_ENTER_EXT_ARG)?;
         let timeouts = ring.timeouts.get();
         let submitted = self.submit(&ring, count.min(ring.unsubmitted()).min(ring.submission_slots)).await;
-        if submitted < count || !flags.has(WAITS) {
+        if submitted < count || !flags.has(IORING_ENTER_GETEVENTS) {
             return Ok(submitted.into());
         }
-        let arguments = match flags.has(HAS_ARGUMENTS) {
+        let arguments = match flags.has(IORING_ENTER_EXT_ARG) {
             true => self.tracee.load(argument.pointer())?,
             false => WaitArguments { mask: argument.pointer(), ..WaitArguments::zeroed() },
         };
@@ -190,35 +188,37 @@ impl Call<'_> {
         let ring = self.ring(descriptor)?;
         let require = |holds: bool, errno| if holds { Ok(0) } else { Err(Exception::Error(errno)) };
         match command {
-            REGISTER_BUFFERS => {
+            IORING_REGISTER_BUFFERS => {
                 require(ring.buffers.borrow().is_empty(), Errno::EBUSY)?;
                 require(count > 0, Errno::EINVAL)?;
                 ring.buffers.replace(self.vectors(Array { first: argument.pointer(), count: count.into() })?);
                 Ok(0)
             }
-            UNREGISTER_BUFFERS => require(!ring.buffers.take().is_empty(), Errno::ENXIO),
-            REGISTER_FILES => {
+            IORING_UNREGISTER_BUFFERS => require(!ring.buffers.take().is_empty(), Errno::ENXIO),
+            IORING_REGISTER_FILES => {
                 require(ring.files.borrow().is_empty(), Errno::EBUSY)?;
-                require((1..=FILES_MAX).contains(&count), Errno::EINVAL)?;
+                require((1..=IORING_MAX_FIXED_FILES).contains(&count), Errno::EINVAL)?;
                 let numbers = self.tracee.load_all(argument.pointer(), count as usize)?;
                 let files = numbers.into_iter().map(|number| self.fixed_file(number));
                 ring.files.replace(files.collect::<Result<_, _>>()?);
                 Ok(0)
             }
-            UNREGISTER_FILES => {
+            IORING_UNREGISTER_FILES => {
                 self.kernel.changes.announce();
                 require(!ring.files.take().is_empty(), Errno::ENXIO)
             }
-            REGISTER_COUNTER => {
+            IORING_REGISTER_EVENTFD => {
                 require(ring.counter.borrow().is_none(), Errno::EBUSY)?;
                 let counter = self.description(Fd(self.tracee.load(argument.pointer())?))?;
                 require(matches!(counter.object, Object::Event { .. }), Errno::EINVAL)?;
                 ring.counter.replace(Some(counter));
                 Ok(0)
             }
-            UNREGISTER_COUNTER => require(ring.counter.take().is_some(), Errno::ENXIO),
-            UPDATE_FILES => self.update_fixed_files(&ring, self.tracee.load(argument.pointer())?, count),
-            PROBE => self.probe_ring(argument.pointer(), count),
+            IORING_UNREGISTER_EVENTFD => require(ring.counter.take().is_some(), Errno::ENXIO),
+            IORING_REGISTER_FILES_UPDATE => {
+                self.update_fixed_files(&ring, self.tracee.load(argument.pointer())?, count)
+            }
+            IORING_REGISTER_PROBE => self.probe_ring(argument.pointer(), count),
             _ => Err(lacking("registration", command)),
         }
     }
@@ -238,8 +238,7 @@ impl Call<'_> {
     }
 
     fn update_fixed_files(&self, ring: &Ring, update: FilesUpdate, count: u32) -> Reply {
-        /// `IORING_REGISTER_FILES_SKIP`.
-        const UNCHANGED: i32 = -2;
+        const IORING_REGISTER_FILES_SKIP: i32 = -2;
         let mut files = ring.files.borrow_mut();
         if files.is_empty() {
             return Err(Errno::ENXIO.into());
@@ -247,7 +246,9 @@ impl Call<'_> {
         let places = files.get_mut(update.first as usize..).and_then(|rest| rest.get_mut(..count as usize));
         let places = places.ok_or(Errno::EINVAL)?;
         let numbers = self.tracee.load_all(update.descriptors, places.len())?;
-        for (place, number) in places.iter_mut().zip(numbers).filter(|(_, number)| *number != UNCHANGED) {
+        for (place, number) in
+            places.iter_mut().zip(numbers).filter(|(_, number)| *number != IORING_REGISTER_FILES_SKIP)
+        {
             *place = self.fixed_file(number)?;
         }
         Ok(count.into())

@@ -12,53 +12,51 @@ use crate::calls::{Call, Exception, RING_TARGET};
 use crate::clock::Deadline;
 use crate::ring::{Ring, Submission};
 
-// Flags of a submission.
-pub(super) const FIXED_FILE: u8 = 1;
-pub(super) const DRAINS: u8 = 1 << 1;
-pub(super) const LINKS: u8 = 1 << 2;
-pub(super) const LINKS_AFTER_FAILURE: u8 = 1 << 3;
+pub(super) const IOSQE_FIXED_FILE: u8 = 1;
+pub(super) const IOSQE_IO_DRAIN: u8 = 1 << 1;
+pub(super) const IOSQE_IO_LINK: u8 = 1 << 2;
+pub(super) const IOSQE_IO_HARDLINK: u8 = 1 << 3;
 /// It asks for a task of its own, which each request has.
-const ASYNCHRONOUS: u8 = 1 << 4;
+const IOSQE_ASYNC: u8 = 1 << 4;
 
-// Flags of a timeout.
-const ABSOLUTE: u32 = 1;
-const OF_BOOT_CLOCK: u32 = 1 << 2;
-const OF_WALL_CLOCK: u32 = 1 << 3;
+const IORING_TIMEOUT_ABS: u32 = 1;
+const IORING_TIMEOUT_BOOTTIME: u32 = 1 << 2;
+const IORING_TIMEOUT_REALTIME: u32 = 1 << 3;
 
-const NOTHING: u8 = 0;
-const READ_VECTORS: u8 = 1;
-const WRITE_VECTORS: u8 = 2;
-const SYNC: u8 = 3;
-const READ_FIXED: u8 = 4;
-const WRITE_FIXED: u8 = 5;
-const POLL: u8 = 6;
-const REMOVE_POLL: u8 = 7;
-const SYNC_RANGE: u8 = 8;
-const SEND_MESSAGE: u8 = 9;
-const RECEIVE_MESSAGE: u8 = 10;
-pub(super) const TIMEOUT: u8 = 11;
-const REMOVE_TIMEOUT: u8 = 12;
-const ACCEPT: u8 = 13;
-const CANCEL: u8 = 14;
-pub(super) const LINKED_TIMEOUT: u8 = 15;
-const CONNECT: u8 = 16;
-const ALLOCATE: u8 = 17;
-const OPEN: u8 = 18;
-const CLOSE: u8 = 19;
-const STATUS: u8 = 21;
-const READ: u8 = 22;
-const WRITE: u8 = 23;
-const ADVISE: u8 = 24;
-const SEND: u8 = 26;
-const RECEIVE: u8 = 27;
-const SHUT_DOWN: u8 = 34;
-const RENAME: u8 = 35;
-const UNLINK: u8 = 36;
-const MAKE_FOLDER: u8 = 37;
-const MAKE_SYMBOLIC_LINK: u8 = 38;
-const MAKE_LINK: u8 = 39;
-const SOCKET: u8 = 45;
-/// The last operation of Linux 6.1.
+const IORING_OP_NOP: u8 = 0;
+const IORING_OP_READV: u8 = 1;
+const IORING_OP_WRITEV: u8 = 2;
+const IORING_OP_FSYNC: u8 = 3;
+const IORING_OP_READ_FIXED: u8 = 4;
+const IORING_OP_WRITE_FIXED: u8 = 5;
+const IORING_OP_POLL_ADD: u8 = 6;
+const IORING_OP_POLL_REMOVE: u8 = 7;
+const IORING_OP_SYNC_FILE_RANGE: u8 = 8;
+const IORING_OP_SENDMSG: u8 = 9;
+const IORING_OP_RECVMSG: u8 = 10;
+pub(super) const IORING_OP_TIMEOUT: u8 = 11;
+const IORING_OP_TIMEOUT_REMOVE: u8 = 12;
+const IORING_OP_ACCEPT: u8 = 13;
+const IORING_OP_ASYNC_CANCEL: u8 = 14;
+pub(super) const IORING_OP_LINK_TIMEOUT: u8 = 15;
+const IORING_OP_CONNECT: u8 = 16;
+const IORING_OP_FALLOCATE: u8 = 17;
+const IORING_OP_OPENAT: u8 = 18;
+const IORING_OP_CLOSE: u8 = 19;
+const IORING_OP_STATX: u8 = 21;
+const IORING_OP_READ: u8 = 22;
+const IORING_OP_WRITE: u8 = 23;
+const IORING_OP_FADVISE: u8 = 24;
+const IORING_OP_SEND: u8 = 26;
+const IORING_OP_RECV: u8 = 27;
+const IORING_OP_SHUTDOWN: u8 = 34;
+const IORING_OP_RENAMEAT: u8 = 35;
+const IORING_OP_UNLINKAT: u8 = 36;
+const IORING_OP_MKDIRAT: u8 = 37;
+const IORING_OP_SYMLINKAT: u8 = 38;
+const IORING_OP_LINKAT: u8 = 39;
+const IORING_OP_SOCKET: u8 = 45;
+/// The last operation of Linux 6.1: `IORING_OP_SENDMSG_ZC`.
 pub(super) const LAST: u8 = 48;
 
 pub(super) enum Operation {
@@ -107,13 +105,13 @@ impl Operation {
 
 pub(super) fn is_supported(operation: u8) -> bool {
     let as_call = as_call(&Submission { operation, ..bytemuck::Zeroable::zeroed() });
-    as_call.is_some() || matches!(operation, NOTHING..=LINKED_TIMEOUT | READ | WRITE)
+    as_call.is_some()
+        || matches!(operation, IORING_OP_NOP..=IORING_OP_LINK_TIMEOUT | IORING_OP_READ | IORING_OP_WRITE)
 }
 
 /// The ordinary call that does the work of a submission.
 fn as_call(submission: &Submission) -> Option<Operation> {
-    /// `IORING_FSYNC_DATASYNC`.
-    const ONLY_DATA: u64 = 1;
+    const IORING_FSYNC_DATASYNC: u64 = 1;
     let Submission { offset, address, .. } = *submission;
     let target = RING_TARGET.0 as u64;
     let descriptor = submission.descriptor as u64;
@@ -126,62 +124,71 @@ fn as_call(submission: &Submission) -> Option<Operation> {
         Some(Operation::Call(number, arguments))
     };
     match submission.operation {
-        SYNC if flags == ONLY_DATA => call(Sysno::fdatasync, &[target]),
-        SYNC => call(Sysno::fsync, &[target]),
-        SYNC_RANGE => call(Sysno::sync_file_range, &[target, offset, len, flags]),
-        ALLOCATE => call(Sysno::fallocate, &[target, len, offset, address]),
-        ADVISE => call(Sysno::fadvise64, &[target, offset, len, flags]),
-        SEND => call(Sysno::sendto, &[target, address, len, quiet]),
-        RECEIVE => call(Sysno::recvfrom, &[target, address, len, flags]),
-        SEND_MESSAGE => call(Sysno::sendmsg, &[target, address, quiet]),
-        RECEIVE_MESSAGE => call(Sysno::recvmsg, &[target, address, flags]),
-        ACCEPT => call(Sysno::accept4, &[target, address, offset, flags]),
-        CONNECT => call(Sysno::connect, &[target, address, offset]),
-        SHUT_DOWN => call(Sysno::shutdown, &[target, len]),
-        SOCKET => call(Sysno::socket, &[descriptor, offset, len]),
-        OPEN => call(Sysno::openat, &[descriptor, address, flags, len]),
-        CLOSE => call(Sysno::close, &[descriptor]),
-        STATUS => call(Sysno::statx, &[descriptor, address, flags, len, offset]),
-        RENAME => call(Sysno::renameat2, &[descriptor, address, len, offset, flags]),
-        UNLINK => call(Sysno::unlinkat, &[descriptor, address, flags]),
-        MAKE_FOLDER => call(Sysno::mkdirat, &[descriptor, address, len]),
-        MAKE_SYMBOLIC_LINK => call(Sysno::symlinkat, &[address, descriptor, offset]),
-        MAKE_LINK => call(Sysno::linkat, &[descriptor, address, len, offset, flags]),
+        IORING_OP_FSYNC if flags == IORING_FSYNC_DATASYNC => call(Sysno::fdatasync, &[target]),
+        IORING_OP_FSYNC => call(Sysno::fsync, &[target]),
+        IORING_OP_SYNC_FILE_RANGE => call(Sysno::sync_file_range, &[target, offset, len, flags]),
+        IORING_OP_FALLOCATE => call(Sysno::fallocate, &[target, len, offset, address]),
+        IORING_OP_FADVISE => call(Sysno::fadvise64, &[target, offset, len, flags]),
+        IORING_OP_SEND => call(Sysno::sendto, &[target, address, len, quiet]),
+        IORING_OP_RECV => call(Sysno::recvfrom, &[target, address, len, flags]),
+        IORING_OP_SENDMSG => call(Sysno::sendmsg, &[target, address, quiet]),
+        IORING_OP_RECVMSG => call(Sysno::recvmsg, &[target, address, flags]),
+        IORING_OP_ACCEPT => call(Sysno::accept4, &[target, address, offset, flags]),
+        IORING_OP_CONNECT => call(Sysno::connect, &[target, address, offset]),
+        IORING_OP_SHUTDOWN => call(Sysno::shutdown, &[target, len]),
+        IORING_OP_SOCKET => call(Sysno::socket, &[descriptor, offset, len]),
+        IORING_OP_OPENAT => call(Sysno::openat, &[descriptor, address, flags, len]),
+        IORING_OP_CLOSE => call(Sysno::close, &[descriptor]),
+        IORING_OP_STATX => call(Sysno::statx, &[descriptor, address, flags, len, offset]),
+        IORING_OP_RENAMEAT => call(Sysno::renameat2, &[descriptor, address, len, offset, flags]),
+        IORING_OP_UNLINKAT => call(Sysno::unlinkat, &[descriptor, address, flags]),
+        IORING_OP_MKDIRAT => call(Sysno::mkdirat, &[descriptor, address, len]),
+        IORING_OP_SYMLINKAT => call(Sysno::symlinkat, &[address, descriptor, offset]),
+        IORING_OP_LINKAT => call(Sysno::linkat, &[descriptor, address, len, offset, flags]),
         _ => None,
     }
 }
 
 impl Call<'_> {
     pub(super) fn operation(&self, ring: &Ring, submission: &Submission) -> Result<Operation, Exception> {
-        /// `IORING_RECVSEND_POLL_FIRST` only spares the kernel a try.
-        const POLLS_FIRST: u16 = 1;
+        /// It only spares the kernel a try.
+        const IORING_RECVSEND_POLL_FIRST: u16 = 1;
         let Submission { operation, address, len, operation_flags: flags, .. } = *submission;
-        let unknown = submission.flags & !(FIXED_FILE | DRAINS | LINKS | LINKS_AFTER_FAILURE | ASYNCHRONOUS);
+        let unknown = submission.flags
+            & !(IOSQE_FIXED_FILE | IOSQE_IO_DRAIN | IOSQE_IO_LINK | IOSQE_IO_HARDLINK | IOSQE_ASYNC);
         if unknown != 0 {
             return Err(lacking("request flags", unknown.into()));
         }
         let is_plain = match operation {
-            POLL | REMOVE_POLL => len == 0,
-            TIMEOUT | LINKED_TIMEOUT => flags & !(ABSOLUTE | OF_BOOT_CLOCK | OF_WALL_CLOCK) == 0,
-            REMOVE_TIMEOUT | CANCEL => flags == 0,
-            SEND | RECEIVE | SEND_MESSAGE | RECEIVE_MESSAGE => submission.priority <= POLLS_FIRST,
-            ACCEPT => submission.priority == 0,
+            IORING_OP_POLL_ADD | IORING_OP_POLL_REMOVE => len == 0,
+            IORING_OP_TIMEOUT | IORING_OP_LINK_TIMEOUT => {
+                flags & !(IORING_TIMEOUT_ABS | IORING_TIMEOUT_BOOTTIME | IORING_TIMEOUT_REALTIME) == 0
+            }
+            IORING_OP_TIMEOUT_REMOVE | IORING_OP_ASYNC_CANCEL => flags == 0,
+            IORING_OP_SEND | IORING_OP_RECV | IORING_OP_SENDMSG | IORING_OP_RECVMSG => {
+                submission.priority <= IORING_RECVSEND_POLL_FIRST
+            }
+            IORING_OP_ACCEPT => submission.priority == 0,
             _ => true,
         };
         if !is_plain || submission.file_index != 0 || submission.personality != 0 {
             return Err(lacking("options of operation", operation.into()));
         }
         Ok(match operation {
-            NOTHING => Operation::Nothing,
-            READ | READ_VECTORS | READ_FIXED => Operation::Read(self.transfer(ring, submission)?),
-            WRITE | WRITE_VECTORS | WRITE_FIXED => Operation::Write(self.transfer(ring, submission)?),
-            POLL => Operation::Poll(flags as i16),
-            TIMEOUT | LINKED_TIMEOUT => {
+            IORING_OP_NOP => Operation::Nothing,
+            IORING_OP_READ | IORING_OP_READV | IORING_OP_READ_FIXED => {
+                Operation::Read(self.transfer(ring, submission)?)
+            }
+            IORING_OP_WRITE | IORING_OP_WRITEV | IORING_OP_WRITE_FIXED => {
+                Operation::Write(self.transfer(ring, submission)?)
+            }
+            IORING_OP_POLL_ADD => Operation::Poll(flags as i16),
+            IORING_OP_TIMEOUT | IORING_OP_LINK_TIMEOUT => {
                 Operation::Timeout { expiry: self.expiry(submission)?, completions: submission.offset }
             }
-            REMOVE_POLL => Operation::Cancel { tag: address, only: Some(POLL) },
-            REMOVE_TIMEOUT => Operation::Cancel { tag: address, only: Some(TIMEOUT) },
-            CANCEL => Operation::Cancel { tag: address, only: None },
+            IORING_OP_POLL_REMOVE => Operation::Cancel { tag: address, only: Some(IORING_OP_POLL_ADD) },
+            IORING_OP_TIMEOUT_REMOVE => Operation::Cancel { tag: address, only: Some(IORING_OP_TIMEOUT) },
+            IORING_OP_ASYNC_CANCEL => Operation::Cancel { tag: address, only: None },
             _ => as_call(submission).ok_or(lacking("operation", operation.into()))?,
         })
     }
@@ -193,10 +200,10 @@ impl Call<'_> {
         let is_registered =
             ring.buffers.borrow().get(usize::from(submission.buffer_index)).is_some_and(is_within);
         let buffers = match submission.operation {
-            READ_VECTORS | WRITE_VECTORS => {
+            IORING_OP_READV | IORING_OP_WRITEV => {
                 self.vectors(Array { first: Ptr::new(span.address), count: span.len })?
             }
-            READ_FIXED | WRITE_FIXED if !is_registered => return Err(Errno::EFAULT),
+            IORING_OP_READ_FIXED | IORING_OP_WRITE_FIXED if !is_registered => return Err(Errno::EFAULT),
             _ => vec![span],
         };
         let offset = Some(submission.offset).filter(|offset| *offset != u64::MAX);
@@ -209,8 +216,8 @@ impl Call<'_> {
         }
         let nanos = self.tracee.load(Ptr::<Timespec>::new(submission.address))?.to_nanos()?;
         Ok(match submission.operation_flags {
-            flags if flags & ABSOLUTE == 0 => Expiry::After(nanos),
-            flags if flags & OF_WALL_CLOCK == 0 => Expiry::At(Deadline::Monotonic(nanos)),
+            flags if flags & IORING_TIMEOUT_ABS == 0 => Expiry::After(nanos),
+            flags if flags & IORING_TIMEOUT_REALTIME == 0 => Expiry::At(Deadline::Monotonic(nanos)),
             _ => Expiry::At(Deadline::Wall(nanos)),
         })
     }
