@@ -82,8 +82,10 @@ async fn perform(
         AioWork::Read { offset, buffers } => {
             let bytes = file.read(kernel, &kernel.random, offset, Span::total_len(&buffers)).await?;
             // A context ends with the memory of its process.
-            let thread =
-                kernel.thread(process.id).filter(|_| context.strong_count() > 0).ok_or(Errno::EFAULT)?;
+            if context.strong_count() == 0 {
+                return Err(Errno::EFAULT);
+            }
+            let thread = kernel.thread(process.id).ok_or(Errno::EFAULT)?;
             Span::spread(&buffers, &bytes, |address, part| thread.tracee.write(address, part))
         }
         AioWork::Write { offset, bytes, appends, sync } => {

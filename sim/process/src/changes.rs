@@ -12,7 +12,9 @@ pub struct Changes(Rc<RefCell<Vec<Waker>>>);
 impl Changes {
     /// Wakes all waiting tasks.
     pub fn announce(&self) {
-        self.0.take().into_iter().for_each(Waker::wake);
+        for waker in self.0.take() {
+            waker.wake();
+        }
     }
 
     pub(crate) fn subscribe(&self, waker: &Waker) {

@@ -67,9 +67,10 @@ impl Command {
     /// # Errors
     /// If there is no such executable file.
     pub fn locate_on(&self, host: &Host) -> Result<PathBuf, StartError> {
-        let folders = match self.program.contains('/') {
-            true => vec![PathBuf::new()],
-            false => host.search_path().into_iter().chain(env::split_paths(PATH)).collect(),
+        let folders = if self.program.contains('/') {
+            vec![PathBuf::new()]
+        } else {
+            host.search_path().into_iter().chain(env::split_paths(PATH)).collect()
         };
         let mut paths = folders.into_iter().map(|folder| host.absolute(&folder.join(&self.program)));
         paths.find(|path| host.is_program(path)).ok_or_else(|| StartError::NoProgram(self.program.clone()))

@@ -210,9 +210,10 @@ pub(crate) struct Descriptor {
 impl Descriptor {
     /// Closing any descriptor of a file releases all record locks that the process has on it.
     pub(crate) fn release_locks(&self, kernel: &Kernel, process: &Process) {
-        let Some(file) = self.description.file().filter(|_| !self.description.has(libc::O_PATH)) else {
+        if self.description.has(libc::O_PATH) {
             return;
-        };
+        }
+        let Some(file) = self.description.file() else { return };
         if file.entry.inode.locks.borrow_mut().unlock(LockOwner::Process(file.node, process.id), WHOLE_FILE) {
             kernel.changes.announce();
         }
@@ -221,8 +222,8 @@ impl Descriptor {
     /// Unlike a drop, this releases the process's locks, and may start the write-back of a file.
     pub(crate) fn close(self, kernel: &Kernel, process: &Process) {
         self.release_locks(kernel, process);
-        let file = self.description.file().filter(|_| Rc::strong_count(&self.description) == 1);
-        if let Some(stored) = file.and_then(|file| file.stored()) {
+        let is_last = Rc::strong_count(&self.description) == 1;
+        if is_last && let Some(stored) = self.description.file().and_then(|file| file.stored()) {
             stored.close();
         }
     }

@@ -46,11 +46,12 @@ impl Caller<'_> {
             .map_err(|error| StartError::NoFolder(container.working_folder.clone(), error.into()))?;
         let search_path = command.environment.get("PATH").map_or(CONTAINER_PATH, String::as_str);
         let find = |path: PathBuf| Some((self.resolve(&folder, path.as_os_str(), true).ok()?, path));
-        let found = match command.program.contains('/') {
-            true => find(command.program.clone().into()),
-            false => env::split_paths(search_path)
+        let found = if command.program.contains('/') {
+            find(command.program.clone().into())
+        } else {
+            env::split_paths(search_path)
                 .filter_map(|folder| find(folder.join(&command.program)))
-                .find(|(entry, _)| entry.inode.is_program()),
+                .find(|(entry, _)| entry.inode.is_program())
         };
         let (entry, path) = found.ok_or_else(|| StartError::NoProgram(command.program.clone()))?;
         let mut executable = entry

@@ -24,7 +24,9 @@ impl Kernel {
     }
 
     fn wake_threads(&self, process: &Process) {
-        self.threads_of(process).iter().for_each(|thread| thread.task.wake());
+        for thread in self.threads_of(process) {
+            thread.task.wake();
+        }
     }
 
     /// Gives a signal the effects that need no delivery (`prepare_signal` in `kernel/signal.c`). Returns whether it
@@ -48,7 +50,9 @@ impl Kernel {
 
     pub(crate) fn discard_signals(&self, process: &Process, set: u64) {
         process.signals.discard(set);
-        self.threads_of(process).iter().for_each(|thread| thread.signals.discard(set));
+        for thread in self.threads_of(process) {
+            thread.signals.discard(set);
+        }
     }
 
     pub(crate) fn stop_process(&self, process: &Process, number: i32) {
@@ -132,13 +136,17 @@ impl Kernel {
     }
 
     pub(crate) fn kill_all(&self) {
-        self.processes.take().values().for_each(|process| self.kill(process));
+        for process in self.processes.take().values() {
+            self.kill(process);
+        }
     }
 
     /// Ends the real process, and drops all that it holds.
     fn kill(&self, process: &Process) {
         let threads = self.threads_of(process);
-        threads.iter().for_each(|thread| thread.tracee.kill_process());
+        for thread in &threads {
+            thread.tracee.kill_process();
+        }
         // The kernel reports the end of the first thread only after that of all others.
         for thread in threads.iter().rev() {
             thread.tracee.reap();

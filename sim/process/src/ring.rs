@@ -225,7 +225,9 @@ impl Ring {
 
 impl Drop for Ring {
     fn drop(&mut self) {
-        self.pending.borrow().values().for_each(|pending| pending.is_cancelled.set(true));
+        for pending in self.pending.borrow().values() {
+            pending.is_cancelled.set(true);
+        }
         self.changes.announce();
     }
 }

@@ -57,7 +57,8 @@ impl<'a> GoTable<'a> {
         let of_symbol = || Some(elf.symbol_by_name("runtime.text")?.address());
         // Only Go's own linker writes no `.eh_frame`. Any other puts code of C before that of Go.
         let is_linked_by_go = elf.section_by_name(".eh_frame").is_none();
-        let of_section = || Some(elf.section_by_name(".text").filter(|_| is_linked_by_go)?.address());
+        let of_section =
+            || if is_linked_by_go { Some(elf.section_by_name(".text")?.address()) } else { None };
         // The header has 0 if the loader fills in the address.
         let of_header = Some(table.large(TEXT_AT)? as u64).filter(|address| *address != 0);
         table.text = of_header.or_else(of_symbol).or_else(of_section)?;

@@ -58,12 +58,11 @@ impl Call<'_> {
     }
 
     pub(super) fn set_times<T: FileTime>(&self, path: PathAt, times: Ptr<[T; 2]>, flags: Flags) -> Reply {
-        let changes = match times.is_null() {
-            true => [TimeChange::Now; 2],
-            false => {
-                let [accessed, modified] = self.tracee.load(times)?;
-                [accessed.change()?, modified.change()?]
-            }
+        let changes = if times.is_null() {
+            [TimeChange::Now; 2]
+        } else {
+            let [accessed, modified] = self.tracee.load(times)?;
+            [accessed.change()?, modified.change()?]
         };
         // `futimens` passes a descriptor without a path.
         let is_of_descriptor = path.text.is_null() && path.folder != Fd::CWD;

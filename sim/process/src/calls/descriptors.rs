@@ -50,7 +50,9 @@ impl Call<'_> {
                 .map(|(number, _)| *number),
         );
         drop(state);
-        selected.into_iter().for_each(|number| drop(self.close(Fd(number))));
+        for number in selected {
+            let _ = self.close(Fd(number));
+        }
     }
 
     pub(super) fn close_range(&self, range: RangeInclusive<u32>, flags: Flags) -> Reply {

@@ -93,7 +93,9 @@ impl Call<'_> {
         let mut state = process.state.borrow_mut();
         state.program = executable.entry;
         state.credentials = executable.credentials;
-        state.actions.values_mut().for_each(|action| *action = action.after_exec());
+        for action in state.actions.values_mut() {
+            *action = action.after_exec();
+        }
         process.traps.take();
         process.space.take();
         process.aio_contexts.take();

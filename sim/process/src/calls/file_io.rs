@@ -156,8 +156,10 @@ impl Call<'_> {
 
     pub(super) async fn resize(&self, descriptor: Fd, len: u64) -> Reply {
         let description = self.description(descriptor)?;
-        self.resize_file(description.file().filter(|_| description.may_write()).ok_or(Errno::EINVAL)?, len)
-            .await
+        if !description.may_write() {
+            return Err(Errno::EINVAL.into());
+        }
+        self.resize_file(description.file().ok_or(Errno::EINVAL)?, len).await
     }
 
     pub(super) async fn truncate(&self, path: PathAt, len: u64) -> Reply {

@@ -178,7 +178,13 @@ impl Call<'_> {
             Object::Event { counter, .. } => {
                 let amount = u64::from_le_bytes(*self.gather(vectors)?.first_chunk().ok_or(Errno::EINVAL)?);
                 let room = COUNTER_MAX.checked_sub(amount).ok_or(Errno::EINVAL)?;
-                let add = || (counter.value.get() <= room).then(|| counter.add(amount)).ok_or(Errno::EAGAIN);
+                let add = || {
+                    if counter.value.get() > room {
+                        return Err(Errno::EAGAIN);
+                    }
+                    counter.add(amount);
+                    Ok(())
+                };
                 self.blocking(patience, add).await?;
                 self.kernel.changes.announce();
                 Ok(8)
@@ -210,7 +216,9 @@ impl Call<'_> {
             }?;
         let len = written.end - written.start;
         self.kernel.count_work(len);
-        if let Some((stored, scope)) = file.stored().zip(sync_scope(flags)).filter(|_| len > 0) {
+        if len > 0
+            && let Some((stored, scope)) = file.stored().zip(sync_scope(flags))
+        {
             // A fault that waits for a sync strikes between the two halves of the call.
             self.announce_entry(FileCall::Sync, &file.entry);
             self.kernel.scheduler.split_call(self.kernel, self.thread).await;

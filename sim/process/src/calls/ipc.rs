@@ -228,9 +228,10 @@ impl Call<'_> {
         let object = self.kernel.ipc.semaphores.get(id)?;
         let attempt =
             || self.try_operations(&*self.kernel.ipc.semaphores.get(id).or(Err(Errno::EIDRM))?, &operations);
-        let patience = match operations.iter().any(|it| i32::from(it.flags) & libc::IPC_NOWAIT != 0) {
-            true => Patience::None,
-            false => deadline.map_or(Patience::Endless, Patience::Until),
+        let patience = if operations.iter().any(|it| i32::from(it.flags) & libc::IPC_NOWAIT != 0) {
+            Patience::None
+        } else {
+            deadline.map_or(Patience::Endless, Patience::Until)
         };
         let reply = self.blocking(patience, attempt).await;
         object.content.waiters.borrow_mut().remove(&self.thread.id);

@@ -81,10 +81,14 @@ impl Call<'_> {
     ) -> Reply {
         let file = description.file().ok_or(Errno::ENOLCK)?;
         let given = self.tracee.load(record)?;
-        let owner = match command >= libc::F_OFD_GETLK {
-            true if given.holder != 0 => return Err(Errno::EINVAL.into()),
-            true => LockOwner::Description(file.node, file.number),
-            false => LockOwner::Process(file.node, self.thread.process.id),
+        let is_of_description = command >= libc::F_OFD_GETLK;
+        if is_of_description && given.holder != 0 {
+            return Err(Errno::EINVAL.into());
+        }
+        let owner = if is_of_description {
+            LockOwner::Description(file.node, file.number)
+        } else {
+            LockOwner::Process(file.node, self.thread.process.id)
         };
         let kind = i32::from(given.kind);
         let lock = Lock { owner, bytes: given.bytes(file)?, is_exclusive: kind == libc::F_WRLCK };

@@ -181,10 +181,8 @@ pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64
         kernel.note_result(result);
     }
     let register = result.map(to_register);
-    let digested = register.filter(|_| !marks.contains(&Mark::Undigested));
-    kernel.node.note(&[thread.id as u64, number, digested.unwrap_or(0)], || {
-        call.describe(number, arguments, result)
-    });
+    let digested = if marks.contains(&Mark::Undigested) { 0 } else { register.unwrap_or(0) };
+    kernel.node.note(&[thread.id as u64, number, digested], || call.describe(number, arguments, result));
     if !is_idle && scheduler.holds_thread() {
         (kernel.observer)(Observation::CallDuringHold(&call.describe(number, arguments, result)));
     }

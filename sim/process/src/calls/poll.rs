@@ -135,7 +135,9 @@ impl Call<'_> {
                     .map(|number| (set, number)),
             );
         }
-        wanted.iter().try_for_each(|(_, number)| self.description(Fd(*number as i32)).map(drop))?;
+        for (_, number) in &wanted {
+            self.description(Fd(*number as i32))?;
+        }
         let test = || {
             let ready =
                 wanted.iter().filter(|(set, number)| self.readiness(*number as i32) & EVENTS[*set] != 0);
@@ -143,10 +145,12 @@ impl Call<'_> {
         };
         let ready = self.wait_for_events(deadline, test).await?.unwrap_or_default();
         let mut results = [(); 3].map(|()| vec![0; len]);
-        ready.iter().for_each(|(set, number)| results[*set][number / 8] |= 1 << (number % 8));
-        sets.into_iter()
-            .zip(results)
-            .try_for_each(|(address, bits)| self.put_all(address, &bits).map(drop))?;
+        for (set, number) in &ready {
+            results[*set][number / 8] |= 1 << (number % 8);
+        }
+        for (address, bits) in sets.into_iter().zip(results) {
+            self.put_all(address, &bits)?;
+        }
         Ok(ready.len() as u64)
     }
 }

@@ -80,7 +80,10 @@ impl Call<'_> {
 
     /// Delivers the signal that only the mask of this call let through.
     pub(super) fn deliver_under_mask(&self, was_interrupted: bool) -> nix::Result<()> {
-        let Some((mask, pointer)) = self.mask.get().filter(|_| was_interrupted) else { return Ok(()) };
+        if !was_interrupted {
+            return Ok(());
+        }
+        let Some((mask, pointer)) = self.mask.get() else { return Ok(()) };
         if let Err(exit) = self.thread.deliver_signal(self.kernel, Some(mask)) {
             self.kernel.end_process(&self.thread.process, exit);
             return Err(Errno::ESRCH);
@@ -167,7 +170,9 @@ impl Call<'_> {
             return Err(Errno::ESRCH.into());
         }
         if is_real(signal)? {
-            receivers.iter().for_each(|process| self.kernel.signal(process, signal));
+            for process in &receivers {
+                self.kernel.signal(process, signal);
+            }
         }
         Ok(0)
     }
@@ -192,9 +197,10 @@ impl Call<'_> {
         record: Ptr<SignalRecord>,
     ) -> Reply {
         let id = self.process_of(descriptor)?.id;
-        let signal = match record.is_null() {
-            true => self.plain_signal(number, libc::SI_USER),
-            false => self.queued_signal(Pid(id), number, record)?,
+        let signal = if record.is_null() {
+            self.plain_signal(number, libc::SI_USER)
+        } else {
+            self.queued_signal(Pid(id), number, record)?
         };
         self.kill(Selector(id), signal)
     }

@@ -81,8 +81,10 @@ impl Call<'_> {
         let socket = self.socket_of(descriptor)?;
         let is_unconnected =
             socket.class().is_tcp() && matches!(socket.state(), State::Closed | State::SynSent);
-        let name =
-            if of_peer { socket.peer_name().filter(|_| !is_unconnected) } else { Some(socket.local_name()) };
+        if of_peer && is_unconnected {
+            return Err(Errno::ENOTCONN.into());
+        }
+        let name = if of_peer { socket.peer_name() } else { Some(socket.local_name()) };
         self.put_name(slot, Some(&name.ok_or(Errno::ENOTCONN)?))
     }
 

@@ -212,8 +212,10 @@ impl Entry {
     /// The file of the base that shows under a name, unless the volume has one.
     pub(super) fn find_in_base(&self, base: &Base, name: &OsStr) -> nix::Result<BaseFile> {
         let attributes = self.inode.attributes();
-        let underlay = attributes.underlay.filter(|_| !attributes.hidden.contains(name));
-        base.find(&underlay.ok_or(Errno::ENOENT)?.join(name))
+        if attributes.hidden.contains(name) {
+            return Err(Errno::ENOENT);
+        }
+        base.find(&attributes.underlay.ok_or(Errno::ENOENT)?.join(name))
     }
 
     /// Looks a name up in a folder of a volume.
@@ -224,7 +226,10 @@ impl Entry {
             }
             child.discard();
         }
-        let volume = self.inode.volume.as_ref().filter(|_| !self.is_removed()).ok_or(Errno::ENOENT)?;
+        if self.is_removed() {
+            return Err(Errno::ENOENT);
+        }
+        let volume = self.inode.volume.as_ref().ok_or(Errno::ENOENT)?;
         let stored = match self.inode.storage() {
             Storage::Stored(_) => volume.fs.entry(&stored_child(&self.stored_path(), name)),
             _ => None,

@@ -119,9 +119,14 @@ impl NetlinkSocket {
                 (libc::RTM_NEWROUTE, routed.map(route).collect())
             }
             libc::RTM_GETADDR if is_dump => {
-                let version_4 = interfaces.iter().filter(|_| family != libc::AF_INET6).map(address_4);
-                let version_6 = interfaces.iter().filter(|it| it.is_loopback() && family != libc::AF_INET);
-                (libc::RTM_NEWADDR, version_4.chain(version_6.map(address_6)).collect())
+                let mut addresses = Vec::new();
+                if family != libc::AF_INET6 {
+                    addresses.extend(interfaces.iter().map(address_4));
+                }
+                if family != libc::AF_INET {
+                    addresses.extend(interfaces.iter().filter(|it| it.is_loopback()).map(address_6));
+                }
+                (libc::RTM_NEWADDR, addresses)
             }
             _ => return error(Errno::EOPNOTSUPP),
         };

@@ -260,7 +260,9 @@ impl Socket for TcpSocket {
                 self.common.error.set(Some(Errno::ECONNRESET));
             }
             State::Established | State::FinWait2 | State::CloseWait => {
-                if let Some(connection) = self.connection().filter(|_| directions.writing) {
+                if directions.writing
+                    && let Some(connection) = self.connection()
+                {
                     self.note_closing();
                     connection.finish();
                 }

@@ -162,7 +162,11 @@ impl Socket for UdpSocket {
     }
 
     fn take_error(&self) -> Option<Errno> {
-        self.simulated.get().filter(|_| self.status().has_error)?.try_receive(true).err().map(errno)
+        let simulated = self.simulated.get()?;
+        if !self.status().has_error {
+            return None;
+        }
+        simulated.try_receive(true).err().map(errno)
     }
 
     fn unread(&self) -> usize {

@@ -133,8 +133,11 @@ impl UnixSocket {
     }
 
     fn connect_to_listener(&self, listener: &Self, caller: &Caller<'_>) -> nix::Result<()> {
-        let backlog = listener.backlog.get().filter(|_| !listener.common.shut.get().reading);
-        if listener.unaccepted.borrow().len() > backlog.ok_or(Errno::ECONNREFUSED)? {
+        if listener.common.shut.get().reading {
+            return Err(Errno::ECONNREFUSED);
+        }
+        let backlog = listener.backlog.get().ok_or(Errno::ECONNREFUSED)?;
+        if listener.unaccepted.borrow().len() > backlog {
             return Err(Errno::EAGAIN);
         }
         match self.state() {
@@ -353,7 +356,9 @@ impl Socket for UnixSocket {
 
     fn shut_down(&self, directions: Directions) -> nix::Result<()> {
         self.common.shut_down(directions);
-        if let Some(peer) = self.live_peer().filter(|_| !self.is_datagram()) {
+        if !self.is_datagram()
+            && let Some(peer) = self.live_peer()
+        {
             peer.common.shut_down(Directions { reading: directions.writing, writing: directions.reading });
         }
         Ok(())
@@ -382,7 +387,9 @@ impl Drop for UnixSocket {
         for caller in self.unaccepted.get_mut().iter().filter_map(|socket| socket.live_peer()) {
             caller.common.error.set(Some(Errno::ECONNRESET));
         }
-        if let Some(peer) = self.live_peer().filter(|_| !self.is_datagram()) {
+        if !self.is_datagram()
+            && let Some(peer) = self.live_peer()
+        {
             if !self.queue.get_mut().is_empty() {
                 peer.common.error.set(Some(Errno::ECONNRESET));
             }

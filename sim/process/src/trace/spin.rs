@@ -108,7 +108,9 @@ impl Tracee {
     fn other_state(&self) -> nix::Result<u64> {
         let mut hash = DefaultHasher::new();
         let floats = ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread)?;
-        floats.st_space.iter().chain(&floats.xmm_space).for_each(|word| hash.write_u32(*word));
+        for word in floats.st_space.iter().chain(&floats.xmm_space) {
+            hash.write_u32(*word);
+        }
         let writable =
             self.regions().into_iter().filter(|region| region.allows(libc::PROT_READ | libc::PROT_WRITE));
         for Region { addresses, .. } in writable {

@@ -64,8 +64,16 @@ impl Tracee {
             return Err(Errno::ESRCH);
         }
         let registers = Cell::new(ptrace::getregs(thread)?);
-        let (auxiliary_values, is_at_entry, sent_signal, is_reaped) = Default::default();
-        Ok(Self { process, thread, page, registers, auxiliary_values, is_at_entry, sent_signal, is_reaped })
+        Ok(Self {
+            process,
+            thread,
+            page,
+            registers,
+            auxiliary_values: RefCell::default(),
+            is_at_entry: Cell::new(false),
+            sent_signal: RefCell::default(),
+            is_reaped: Cell::new(false),
+        })
     }
 
     /// Resumes the thread until its next stop, and returns the status.
@@ -207,10 +215,11 @@ impl Tracee {
     /// Sets the result of the thread's own call. An error is its negated number.
     pub(crate) fn finish(&self, result: u64) -> nix::Result<()> {
         let registers = user_regs_struct { orig_rax: NO_CALL, rax: result, ..self.registers.get() };
-        match self.is_at_entry.get() {
+        if self.is_at_entry.get() {
             // No call was injected, so the other registers are still the thread's own.
-            true => sys::set_general_registers(self.thread, registers),
-            false => ptrace::setregs(self.thread, registers),
+            sys::set_general_registers(self.thread, registers)
+        } else {
+            ptrace::setregs(self.thread, registers)
         }
     }
 

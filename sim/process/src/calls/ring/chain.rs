@@ -114,9 +114,10 @@ impl Chain {
         while let Some(request) = requests.pop_front() {
             let limit =
                 requests.pop_front_if(|next| next.pending.submission.operation == IORING_OP_LINK_TIMEOUT);
-            let outcome = match is_broken {
-                true => Either::Left(Err(Errno::ECANCELED)),
-                false => self.race(&request, limit.as_ref()).await,
+            let outcome = if is_broken {
+                Either::Left(Err(Errno::ECANCELED))
+            } else {
+                self.race(&request, limit.as_ref()).await
             };
             let (result, of_limit) = match outcome {
                 Either::Left(result) => (result, Errno::ECANCELED),
@@ -125,7 +126,9 @@ impl Chain {
             is_broken |=
                 request.has_failed(result) && request.pending.submission.flags & IOSQE_IO_HARDLINK == 0;
             self.complete(&request, result);
-            limit.iter().for_each(|limit| self.complete(limit, Err(of_limit)));
+            if let Some(limit) = &limit {
+                self.complete(limit, Err(of_limit));
+            }
         }
     }
 
@@ -189,7 +192,7 @@ impl Chain {
         // A read must stay cancellable, because its buffer goes with the process.
         request.pending.changes_file.set(is_file && !matches!(request.operation, Operation::Read(_)));
         // Linux ignores the offset of a stream.
-        let place = |transfer: &Transfer| transfer.offset.filter(|_| is_file);
+        let place = |transfer: &Transfer| if is_file { transfer.offset } else { None };
         let reply = match &request.operation {
             Operation::Nothing => Ok(0),
             Operation::Read(it) => call.read_as(RING_TARGET, &it.buffers, place(it), it.flags).await,

@@ -159,9 +159,10 @@ impl Call<'_> {
         if submitted < count || !flags.has(IORING_ENTER_GETEVENTS) {
             return Ok(submitted.into());
         }
-        let arguments = match flags.has(IORING_ENTER_EXT_ARG) {
-            true => self.tracee.load(argument.pointer())?,
-            false => WaitArguments { mask: argument.pointer(), ..WaitArguments::zeroed() },
+        let arguments = if flags.has(IORING_ENTER_EXT_ARG) {
+            self.tracee.load(argument.pointer())?
+        } else {
+            WaitArguments { mask: argument.pointer(), ..WaitArguments::zeroed() }
         };
         let is_over = || {
             ring.flush();
