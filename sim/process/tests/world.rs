@@ -200,6 +200,27 @@ time.sleep(0.1); print('unlocks'); libc.pthread_spin_unlock(lock)";
 }
 
 #[test]
+fn thread_may_end_in_a_wait_in_a_stop_or_within_its_own_call() {
+    // The exit of the first thread kills the last child. That child's exit signal then kills the exiting process.
+    const SCRIPT: &str = "
+import ctypes, os, signal, threading, time
+libc = ctypes.CDLL(None)
+CLONE, EXIT, PR_SET_PDEATHSIG = 56, 60, 1
+for work in signal.pause, lambda: os.kill(os.getpid(), signal.SIGSTOP):
+    child = os.fork()
+    if child == 0: work()
+    time.sleep(0.1); os.kill(child, signal.SIGKILL); print(os.waitpid(child, 0)[1])
+if libc.syscall(CLONE, signal.SIGKILL, 0, 0, 0, 0) == 0:
+    libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL); libc.pause()
+threading.Thread(target=time.sleep, args=[9]).start()
+time.sleep(0.1); libc.syscall(EXIT, 0)";
+    let Some(lab) = Lab::new(1) else { return };
+    let transcript = lab.run(SCRIPT);
+    assert_eq!(transcript.lines, ["9", "9"]);
+    assert_eq!(transcript.exit, Some(Exit::Signal(9)));
+}
+
+#[test]
 fn guest_lists_its_interfaces_addresses_and_routes() {
     const SCRIPT: &str = "
 import socket, struct
