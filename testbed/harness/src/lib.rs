@@ -1,7 +1,7 @@
 //! Carries out one run of any system under test.
 //!
 //! ```text
-//! RunSpec + RunContext → Harness { world, nemesis, records } + SystemUnderTest → History → Ending → RunResult
+//! RunSpec + RunContext → Harness { world, nemesis, records } + System → History → Ending → RunResult
 //! ```
 //!
 //! This crate runs no protocol, program or process. Each kind of system has a crate above it: `seedbed-runner` has the
@@ -11,7 +11,7 @@
 //!
 //! | Folder | Subject |
 //! |---|---|
-//! | `harness` | the event loop: [`Harness`] and [`SystemUnderTest`] |
+//! | `harness` | the event loop: [`Harness`] and [`System`] |
 //! | [`client`] | the driver, which paces, times out and records |
 //! | [`watch`] | monitors, audit and coverage of replicas |
 //! | [`workload`] | the operations |
@@ -42,10 +42,13 @@ pub mod workload;
 #[cfg(feature = "sql-clients")]
 pub use client::sql;
 pub use client::{Agenda, Request};
+pub use compat::SystemUnderTest;
 pub use harness::Harness;
 pub use harness::context::{RunContext, RunResult, TraceSink};
 pub use harness::recording::NotRecorded;
-pub use harness::system::{SystemUnderTest, inject, node_taken_down};
+pub use harness::system::{
+    Laggard, Phases, Recovery, Remains, Review, System, SystemProfile, inject, node_taken_down,
+};
 pub use harness::vacuity::SILENCE;
 pub use history::order::RequestOf;
 pub use history::records;

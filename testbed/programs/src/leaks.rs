@@ -73,7 +73,7 @@ impl LeakPolicy {
         evidence
             .extend([remedy, "To change no code, run the binary with `bed.command(…)`."].map(str::to_owned));
         let finding =
-            Violation::new("leak", format!("{machine} {deed}")).with_shape(kind).with_evidence(evidence);
+            Violation::new("leak", format!("{machine} {deed}")).with_shape(kind).with_facts(evidence);
         if self.is_strict {
             return Some(finding.with_machine(Some(machine)));
         }

@@ -13,6 +13,7 @@
 //! the report treat a program like a built-in protocol. The leaks that [`program::intercept`] notices reach the same inbox.
 
 mod client;
+mod cluster;
 mod compat;
 mod leaks;
 mod ledger;
@@ -27,8 +28,6 @@ mod replica;
 mod reports;
 mod run_thread;
 mod summary;
-mod supervisor;
-mod system;
 mod versions;
 
 use std::fmt::Display;
@@ -45,13 +44,12 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 pub use self::client::Client;
+pub use self::cluster::ProgramCluster;
 use self::ledger::ledger_of;
 pub use self::named::NamedClient;
 pub use self::properties::{PropertyResult, States};
 pub use self::run_thread::{on_run_thread, run_on_own_thread};
 pub use self::summary::SetupSummary;
-pub use self::supervisor::Supervisor;
-use self::system::ProgramCluster;
 pub use self::versions::{Named, count_versions};
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{run_within, versions};
@@ -83,7 +81,6 @@ pub struct Testbed {
     transacts: bool,
     on_tokio: bool,
     command: Option<CommandSpec>,
-    supervisor: Option<Rc<dyn Supervisor>>,
     properties: Vec<properties::Property>,
     leaks: leaks::LeakPolicy,
     message_namer: Option<messages::MessageNamer>,
@@ -125,7 +122,6 @@ impl Testbed {
             transacts: false,
             on_tokio: false,
             command: None,
-            supervisor: None,
             properties: Vec::new(),
             leaks: leaks::LeakPolicy::default(),
             message_namer: None,
@@ -279,20 +275,16 @@ pub fn run(
     })
 }
 
-/// Carries out a run on this harness.
-pub fn run_on(
+fn run_on(
     mut harness: Harness<program::Packet>,
     setup: &dyn Fn(&mut Testbed),
     model: FailureModel,
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
-    let mut bed = Testbed::set_up(setup, &harness.spec.system.options);
-    let clients = bed.clients.take().map(|join| {
-        let (clients, judge) = join(&harness.spec, &harness.records);
-        harness.judge = judge;
-        clients
-    });
-    harness.has_own_watchdog = true;
-    let programs = ProgramCluster::new(&harness, bed, clients, model);
-    harness.run(programs, exceeded)
+    let mut programs = ProgramCluster::new(&mut harness, setup, model);
+    // The reader of a trace may hold a run up for any time.
+    if !harness.is_traced {
+        programs.watch_for_spins();
+    }
+    harness.run_system(programs, exceeded)
 }

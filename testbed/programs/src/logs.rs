@@ -13,6 +13,7 @@ use harness::measure::Gauges;
 use harness::report::Violation;
 use harness::watch::Watch;
 use harness::watch::audit::{AuditCheck, no_quorum};
+use timeline::sentence;
 
 /// Every write is durable when it is reported, so one token serves all.
 const TOKEN: Token = Token(0);
@@ -107,9 +108,10 @@ impl ReportedLogs {
         }
         if mark.index > log.view.last.index.next() {
             // Only a snapshot explains a gap, and a snapshot holds only committed entries.
-            let message = || format!("{node} wrote entry {mark} but holds none before it");
+            let message = || sentence!("{node} wrote entry {mark} but holds none before it", node);
             let end = self.committed_at(mark.index.prev());
-            let (end, _) = end.ok_or_else(|| Violation::new("log-matching", message()).with_nodes([node]))?;
+            let (end, _) =
+                end.ok_or_else(|| Violation::stating("log-matching", message()).with_nodes([node]))?;
             self.install(node, end);
         }
         let log = &mut self.nodes[node.slot()];
@@ -124,10 +126,11 @@ impl ReportedLogs {
         let effects = match self.committed_at(mark.index) {
             Some((known, _)) if known == mark => Vec::new(),
             Some((known, first)) => {
-                let message = format!("{node} committed {mark}, where {first} had committed {known}");
+                let message =
+                    sentence!("{node} committed {mark}, where {first} had committed {known}", node, first);
                 // The timeline must show the commit that the finding is about.
                 self.step(node, mark, &[], |view| view.commit = view.commit.max(mark.index));
-                return Err(Violation::new("state-machine-safety", message).with_nodes([node, first]));
+                return Err(Violation::stating("state-machine-safety", message).with_nodes([node, first]));
             }
             None => vec![Effect::Commit(self.commit_new_entries(node, mark)?)],
         };
@@ -142,11 +145,12 @@ impl ReportedLogs {
 
     pub(super) fn applied(&mut self, node: NodeId, index: Index, hash: u64) -> Result<(), Violation> {
         let (known, first) = *self.states.entry(index).or_insert((hash, node));
-        let message = || format!("{node} has another state at index {index} than {first} had there");
+        let message =
+            || sentence!("{node} has another state at index {index} than {first} had there", node, first);
         if known == hash {
             Ok(())
         } else {
-            Err(Violation::new("states-equal", message()).with_nodes([node, first]))
+            Err(Violation::stating("states-equal", message()).with_nodes([node, first]))
         }
     }
 
@@ -178,8 +182,9 @@ impl ReportedLogs {
             return Err(violation.with_evidence(evidence));
         };
         if last.index > holder.start.index && !holder.holds(last) {
-            let message = format!("{node} committed {mark}, whose log lacks the committed entry {last}");
-            return Err(Violation::new("state-machine-safety", message).with_nodes([node]));
+            let message =
+                sentence!("{node} committed {mark}, whose log lacks the committed entry {last}", node);
+            return Err(Violation::stating("state-machine-safety", message).with_nodes([node]));
         }
         let entries = holder.after(last.index)[..(mark.index.0 - last.index.0) as usize].to_vec();
         entries

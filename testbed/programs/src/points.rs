@@ -14,11 +14,11 @@ use program::Packet;
 use rand::Rng;
 use sim::World;
 use sim::rng::{Keys, Purpose, philox};
-use timeline::Recorder;
+use timeline::{Recorder, sentence};
 
 use harness::Harness;
 use harness::observe;
-use harness::report::Fired;
+use harness::report::{FaultLog, FiredFault, SituationCount};
 use harness::spec::plan::{Action, Draw, Kind, Measure, PlannedFault, Settings, Target, Targets, Trigger};
 use harness::watch::coverage::Coverage;
 
@@ -85,13 +85,16 @@ impl FaultPoints {
         self.salt.set(Keys::new(seed).key(Purpose::new("points"), 0));
     }
 
-    /// Returns a report entry for each fault, point and node that fired, and for each situation.
-    pub(super) fn fired(&self) -> Vec<Fired> {
-        let (visited, reached) = (self.visited.borrow(), self.reached.borrow());
-        let windows = visited.iter().flat_map(|((_, node), point)| point.windows.iter().map(|w| (*node, w)));
-        let fired = windows.filter_map(|(node, window)| window.report_entry(node));
-        let situations = reached.iter().map(|(name, (first, times))| Fired::situation(name, *first, *times));
-        fired.chain(situations).collect()
+    /// Returns an entry for each fault, point and node that fired, and for each situation.
+    pub(super) fn log(&self) -> FaultLog {
+        let mut log = FaultLog::default();
+        for ((_, node), point) in self.visited.borrow().iter() {
+            log.faults.extend(point.windows.iter().filter_map(|window| window.report_entry(*node)));
+        }
+        for (name, (first, times)) in self.reached.borrow().iter() {
+            log.situations.push(SituationCount::new(name, *first, *times));
+        }
+        log
     }
 
     fn point(&self, name: &'static str, node: NodeId) -> FaultPointState {
@@ -173,25 +176,23 @@ impl program::Points for FaultPoints {
 
 impl FaultPointWindow {
     /// Returns the report entry, if the point fired. Its action makes the same visits fire again.
-    fn report_entry(&self, node: NodeId) -> Option<Fired> {
+    fn report_entry(&self, node: NodeId) -> Option<FiredFault> {
         let (first, last) = self.fired?;
         // Widen the reported interval to whole milliseconds for readability. The fault point did not fire in the
         // added time, so a replay is unaffected.
         let from = Time(first.0 / MILLISECOND * MILLISECOND).max(self.when.start);
         let until = Time((last.0 / MILLISECOND + 1) * MILLISECOND).min(self.when.end);
-        Some(Fired {
-            at: from,
-            name: self.name.clone(),
-            because: format!("{node} came there"),
-            what: format!("fires in {} of {} visits; until {until}", self.fires, self.visits),
-            action: Some(Action {
-                kind: Kind::Chance,
-                aim: Targets::Nodes(vec![Target::Node(node)]),
-                measures: [(Measure::Share, Draw::Fixed(self.share))].into(),
-                settings: Settings::new(),
-                lasts: Some(Draw::Fixed(until.since(from))),
-            }),
-            cause: None,
-        })
+        let Self { fires, visits, .. } = self;
+        let effect = sentence!("fires in {fires} of {visits} visits; until {until}", until);
+        let mut fired = FiredFault::new(from, self.name.clone(), effect);
+        fired.trigger = Some(sentence!("{node} came there", node));
+        fired.action = Some(Action {
+            kind: Kind::Chance,
+            aim: Targets::Nodes(vec![Target::Node(node)]),
+            measures: [(Measure::Share, Draw::Fixed(self.share))].into(),
+            settings: Settings::new(),
+            lasts: Some(Draw::Fixed(until.since(from))),
+        });
+        Some(fired)
     }
 }

@@ -8,10 +8,10 @@ use std::rc::Rc;
 
 use contract::{NodeId, Time};
 use program::State;
-use timeline::{Recorder, What};
+use timeline::{Recorder, Sentence, What, sentence};
 
 use super::Testbed;
-use harness::report::{Verdict, Violation};
+use harness::report::{Ending, Violation};
 use harness::spec::RunSpec;
 use harness::text::shown_up_to;
 
@@ -117,22 +117,24 @@ impl Property {
         let why = (self.check)(all)?;
         let (name, why) = (&self.name, if why.is_empty() { why } else { format!(": {why}") });
         let (check, message) = match self.quantifier {
-            Quantifier::Always => ("always", format!("`{name}` does not hold at {now}{why}")),
+            Quantifier::Always => ("always", sentence!("`{name}` does not hold at {now}{why}", now)),
             Quantifier::Eventually => {
-                ("eventually", format!("`{name}` does not hold after the faults have healed{why}"))
+                ("eventually", sentence!("`{name}` does not hold after the faults have healed{why}"))
             }
         };
         let mut evidence = Vec::new();
         for Publication { node, since, state, previous } in
             all.iter().filter(|it| (self.is_about)(&*it.state))
         {
-            evidence.push(format!("{node} since {since}: {}", text(&**state)));
-            let has_just_changed = previous.as_ref().filter(|_| *since == now);
-            evidence.extend(
-                has_just_changed.map(|previous| format!("{node} before that: {}", text(&**previous))),
-            );
+            let quoted = |state: &Rc<dyn State>| Sentence::quote(text(&**state));
+            evidence.push(sentence!("{node} since {since}: {state}", node, since, state = quoted(state)));
+            if let Some(previous) = previous
+                && *since == now
+            {
+                evidence.push(sentence!("{node} before that: {state}", node, state = quoted(previous)));
+            }
         }
-        Some(Violation::new(check, message).with_shape(name).with_evidence(evidence))
+        Some(Violation::stating(check, message).with_shape(name).with_facts(evidence))
     }
 }
 
@@ -146,18 +148,15 @@ pub(super) struct PublishedStates {
     properties: Vec<Property>,
     /// In the order of the nodes.
     latest: RefCell<Vec<Publication>>,
-    /// From when on a property counts that must hold eventually. `None` if the run was cut short of its quiet time.
+    /// From when on a property counts that must hold eventually. `None` before the load, or if the run was cut short
+    /// of its quiet time.
     late_from: Cell<Option<Time>>,
     recorder: Option<Recorder>,
 }
 
 impl PublishedStates {
-    pub(super) fn new(properties: Vec<Property>, spec: &RunSpec, recorder: Option<Recorder>) -> Self {
-        let states = Self { properties, latest: RefCell::default(), late_from: Cell::new(None), recorder };
-        if !spec.has_start_up() {
-            states.set_times(spec);
-        }
-        states
+    pub(super) fn new(properties: Vec<Property>, recorder: Option<Recorder>) -> Self {
+        Self { properties, latest: RefCell::default(), late_from: Cell::new(None), recorder }
     }
 
     /// Takes the times of a spec whose load starts now.
@@ -215,18 +214,18 @@ impl PublishedStates {
         }
     }
 
-    /// The verdict of a run that has reached its end, unless all properties hold.
-    pub(super) fn last_verdict(&self, now: Time) -> Option<Verdict> {
+    /// The ending of a run that has reached its end, unless all properties hold.
+    pub(super) fn last_ending(&self, now: Time) -> Option<Ending> {
         if let Some(Property { name, state_type, .. }) =
             self.properties.iter().find(|it| !it.has_seen_state.get())
         {
             let what =
                 format!("`{name}` was never checked: no node has published a state of the type {state_type}");
-            return Some(Verdict::Inconclusive { what });
+            return Some(Ending::Undecided(what));
         }
         self.late_from.get()?;
         let mut open = self.properties.iter().filter(|it| it.waits_for_healing() && !it.is_met.get());
         let violation = open.find_map(|property| property.violation(&self.latest.borrow(), now))?;
-        Some(Verdict::Violation(violation.into()))
+        Some(Ending::Violation(violation))
     }
 }

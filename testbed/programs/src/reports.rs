@@ -7,7 +7,7 @@ use contract::{Address, GroupId, LogShape, NodeId, Observer as _};
 use program::intercept::Leak;
 use program::{NodeReport, Packet, Shared};
 use sim::World;
-use timeline::{NodeNames, Recorder};
+use timeline::Recorder;
 
 use super::leaks::LeakPolicy;
 use super::logs::ReportedLogs;
@@ -17,7 +17,7 @@ use harness::Harness;
 use harness::measure::Gauges;
 use harness::nemesis::Wake;
 use harness::observe;
-use harness::report::{FindingKind, Verdict, Violation};
+use harness::report::{Ending, FindingKind, Violation};
 use harness::spec::RunSpec;
 use harness::watch::Watch;
 
@@ -26,7 +26,6 @@ pub(super) struct ReportInbox {
     world: World<Packet>,
     recorder: Recorder,
     system: String,
-    names: NodeNames,
     logs: RefCell<ReportedLogs>,
     states: PublishedStates,
     leaks: LeakPolicy,
@@ -49,9 +48,8 @@ impl ReportInbox {
             world: harness.world.clone(),
             recorder: harness.recorder.clone(),
             system: spec.system.name.clone(),
-            names: spec.node_names(),
             logs: RefCell::new(logs),
-            states: PublishedStates::new(properties, spec, observe::of_events(&harness.recorder)),
+            states: PublishedStates::new(properties, observe::of_events(&harness.recorder)),
             leaks,
             finding: RefCell::default(),
         });
@@ -88,12 +86,15 @@ impl ReportInbox {
             NodeReport::Applied(index, hash) => logs().applied(node, index, hash).err(),
             _ => None,
         };
-        finding.or_else(|| self.watch.violation()).into_iter().for_each(|finding| self.fail(finding));
+        if let Some(finding) = finding.or_else(|| self.watch.violation()) {
+            self.fail(finding);
+        }
     }
 
     fn permits(&self, machine: Address, leak: &Leak) -> bool {
-        let finding = self.leaks.judge(&self.system, machine, leak);
-        finding.map(|finding| self.fail(finding)).is_none()
+        let Some(finding) = self.leaks.judge(&self.system, machine, leak) else { return true };
+        self.fail(finding);
+        false
     }
 
     fn fail(&self, finding: Violation) {
@@ -106,9 +107,7 @@ impl ReportInbox {
     }
 
     pub(super) fn violation(&self) -> Option<Violation> {
-        let mut violation = self.finding.borrow().clone().or_else(|| self.watch.violation())?;
-        violation.message = self.names.reword(&violation.message);
-        Some(violation)
+        self.finding.borrow().clone().or_else(|| self.watch.violation())
     }
 
     /// The finding of a leak, which may have caused a panic by failing its call.
@@ -116,8 +115,8 @@ impl ReportInbox {
         self.finding.borrow().clone().filter(|finding| finding.kind == FindingKind::Leak)
     }
 
-    pub(super) fn last_verdict(&self) -> Option<Verdict> {
-        self.states.last_verdict(self.world.now())
+    pub(super) fn last_ending(&self) -> Option<Ending> {
+        self.states.last_ending(self.world.now())
     }
 
     pub(super) fn gauges(&self, live: impl Iterator<Item = NodeId> + Clone) -> Gauges {

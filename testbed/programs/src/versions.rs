@@ -1,9 +1,11 @@
 //! Several versions of one program in a cluster. All nodes start with the first. An upgrade moves a node to the next
 //! version. After the last it returns to the first, which is a downgrade.
 
+use std::cell::Cell;
 use std::future::Future;
 
 use contract::NodeId;
+use harness::nemesis::Upgrades;
 use program::Node;
 
 use super::{Ended, ServerProgram, Testbed, boxed};
@@ -15,7 +17,7 @@ pub type Named<'a> = (&'a str, &'a dyn Fn(&mut Testbed));
 pub(super) struct ServerVersions {
     all: Vec<(String, ServerProgram)>,
     /// The index of each node's version.
-    of: Vec<usize>,
+    of: Vec<Cell<usize>>,
 }
 
 /// How many versions of their program the nodes can run, given its options.
@@ -34,15 +36,23 @@ impl Testbed {
         self.later.push((version.to_owned(), boxed(program)));
     }
 
-    /// Sets the versions of nodes that run commands, each with its name.
-    pub fn supervised<F: Future<Output = Result<(), String>> + 'static>(
+    /// Sets all versions of the nodes' program, each with its name.
+    ///
+    /// # Panics
+    /// If there is none.
+    pub fn server_versions<T: Ended, F: Future<Output = T> + 'static>(
         &mut self,
         versions: impl Iterator<Item = (String, impl Fn(Node) -> F + 'static)>,
-        supervisor: std::rc::Rc<dyn super::Supervisor>,
     ) {
-        self.later = versions.map(|(name, program)| (name, boxed(program))).collect();
-        let (name, servers) = self.later.remove(0);
-        (self.first, self.servers, self.supervisor) = (name, Some(servers), Some(supervisor));
+        self.set_versions(versions.map(|(name, program)| (name, boxed(program))).collect());
+    }
+
+    fn set_versions(&mut self, mut all: Vec<(String, ServerProgram)>) {
+        assert!(!all.is_empty(), "`bed.versions(…)` needs at least one version");
+        let (name, servers) = all.remove(0);
+        self.first = name;
+        self.servers = Some(servers);
+        self.later = all;
     }
 
     /// Versions of one program, each with a setup of its own. The clients are those of the first.
@@ -57,10 +67,8 @@ impl Testbed {
                 self.servers.take().expect("each version's setup must call `bed.servers(…)`"),
             ));
         }
-        let (name, servers) = all.pop().expect("`bed.versions(…)` needs at least one version");
-        (self.first, self.servers) = (name, Some(servers));
         all.reverse();
-        self.later = all;
+        self.set_versions(all);
     }
 }
 
@@ -71,22 +79,22 @@ impl ServerVersions {
         nodes: u16,
     ) -> Self {
         let all = [first].into_iter().chain(later).collect();
-        Self { all, of: vec![0; usize::from(nodes)] }
+        Self { all, of: vec![Cell::new(0); usize::from(nodes)] }
     }
 
     pub(super) fn program(&self, node: NodeId) -> &ServerProgram {
-        &self.all[self.of[node.slot()]].1
+        &self.all[self.of[node.slot()].get()].1
     }
 
     /// The name of a node's version, if there are several.
     pub(super) fn name(&self, node: NodeId) -> Option<&str> {
-        (self.all.len() > 1).then(|| self.all[self.of[node.slot()]].0.as_str())
+        (self.all.len() > 1).then(|| self.all[self.of[node.slot()].get()].0.as_str())
     }
+}
 
-    /// Moves a node to the next version, if there are several, from its next start on.
-    pub(super) fn upgrade(&mut self, node: NodeId) -> Option<&str> {
-        let of = &mut self.of[node.slot()];
-        *of = (*of + 1) % self.all.len();
-        self.name(node)
+impl Upgrades for ServerVersions {
+    fn upgrade(&self, node: NodeId) -> Option<String> {
+        self.of[node.slot()].update(|version| (version + 1) % self.all.len());
+        self.name(node).map(str::to_owned)
     }
 }

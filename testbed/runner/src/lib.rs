@@ -1,4 +1,4 @@
-//! The built-in cluster: servers that run a protocol, and their clients, as a [`SystemUnderTest`](::run::SystemUnderTest).
+//! The built-in cluster: servers that run a protocol, and their clients, as a [`System`](::run::System).
 //!
 //! Reading order: [`cluster`], `service.rs`, `transport.rs` and [`client`], then `transaction/` and `sql/`. The nemesis, the monitors
 //! and the report are in the crate `seedbed-run`, whose modules are exported here too.

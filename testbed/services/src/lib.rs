@@ -5,12 +5,15 @@
 //! | Module | Subject |
 //! |---|---|
 //! | `run` | joins the parts below into a system under test, and gathers their evidence |
+//! | `faults` | the faults that only services have |
 //! | `protocol` | the clients: Redis, HTTP, lines, PostgreSQL and Maelstrom |
 //! | `suite` | the commands of a user's own test |
 //! | `nodes` | real processes, their output and their writes |
 //! | `traffic` | turns recorded packets into requests and replies |
 //! | `model`, `template` | services and their commands, as data |
 
+#[cfg(supervises)]
+mod faults;
 #[cfg_attr(not(supervises), expect(dead_code, reason = "only a run starts processes"))]
 mod model;
 #[cfg(supervises)]
@@ -26,6 +29,7 @@ mod template;
 mod traffic;
 
 use checker::models::AnyModel;
+use harness::plan::{KINDS, KindInfo};
 
 pub use self::run::{
     check_pattern, check_test_folder, examine_host, guest_cpu_time, missing_program, named_files, run,
@@ -63,6 +67,13 @@ pub struct HostFacts {
     pub kernel: String,
     /// The version of the Linux that commands see.
     pub linux_version: u32,
+}
+
+/// Every kind of fault that a scenario can name: the released [`KINDS`], and then the services' own.
+///
+/// An own fault has the kind `operator`, and its name is in its [details](harness::spec::FaultDetails::own_kind).
+pub fn fault_kinds() -> impl Iterator<Item = &'static KindInfo> {
+    KINDS.iter().chain(run::fault_kinds().filter(|info| info.is_own()))
 }
 
 /// Checks commands that did not come from a scenario, such as those of a replay.

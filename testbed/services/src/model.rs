@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use contract::NodeId;
 
-use harness::spec::{CommandSpec, ExitPolicy, NodeCommands, ServiceSpec, TestSpec};
+use harness::spec::{CommandSpec, ExitPolicy, NodeCommands, OutputPatterns, ServiceSpec, TestSpec};
 
 /// Nodes that run the same processes.
 pub(crate) struct Service {
@@ -18,6 +18,12 @@ pub(crate) struct Service {
     pub(crate) files: BTreeMap<String, String>,
     /// When its nodes are ready, and how they stop.
     pub(crate) rules: ServiceSpec,
+    /// Whether the scenario has a table `[service.NAME]` for it.
+    pub(crate) is_named: bool,
+    /// Whether its processes write to a terminal. With a pipe, their lines may wait in a buffer.
+    pub(crate) has_terminal: bool,
+    /// Whether its health is watched from each boot on. Otherwise that happens only after a graceful stop.
+    pub(crate) is_probed: bool,
 }
 
 /// The nodes of a service. Shrinking changes the number of nodes, so one service takes all that are left.
@@ -61,18 +67,30 @@ impl Service {
                 services.push(Self::new(rules.name.clone(), Replicas::Only(vec![node]), own, rules.clone()));
             }
         }
-        let has_cluster = commands.services.is_empty() && commands.fixed_nodes() != Some(1);
-        if has_cluster {
-            let mut rules = ServiceSpec::default();
-            rules.ready_within = ServiceSpec::READY_WITHIN;
-            rules.stop_timeout = ServiceSpec::STOP_TIMEOUT;
+        if commands.services.is_empty() && commands.fixed_nodes() != Some(1) {
             for (number, own) in &commands.of_nodes {
                 let node = NodeId(*number);
-                services.push(Self::new(node.to_string(), Replicas::Only(vec![node]), own, rules.clone()));
+                services.push(Self::of_cluster(node.to_string(), Replicas::Only(vec![node]), own, commands));
             }
-            services.push(Self::new("cluster".to_owned(), Replicas::Rest, &commands.usual, rules));
+            services.push(Self::of_cluster("cluster".to_owned(), Replicas::Rest, &commands.usual, commands));
         }
         services
+    }
+
+    /// The table `[cluster]` is a service with these differences.
+    fn of_cluster(name: String, replicas: Replicas, own: &NodeCommands, commands: &CommandSpec) -> Self {
+        let mut rules = ServiceSpec::default();
+        rules.ready_within = ServiceSpec::READY_WITHIN;
+        rules.stop_timeout = ServiceSpec::STOP_TIMEOUT;
+        let has_test = commands.test.is_some();
+        Self {
+            is_named: false,
+            // A terminal changes the output of some programs. So a cluster gets one only if its lines have a meaning.
+            has_terminal: has_test || has_patterns(&commands.output),
+            // Only a test waits for a cluster.
+            is_probed: has_test,
+            ..Self::new(name, replicas, own, rules)
+        }
     }
 
     fn new(name: String, replicas: Replicas, commands: &NodeCommands, rules: ServiceSpec) -> Self {
@@ -90,7 +108,17 @@ impl Service {
             stage: Stage::PostStart,
             ..Process::set_up(hook.command.clone())
         }));
-        Self { name, replicas, processes, environment, files, rules }
+        Self {
+            name,
+            replicas,
+            processes,
+            environment,
+            files,
+            rules,
+            is_named: true,
+            has_terminal: true,
+            is_probed: true,
+        }
     }
 
     pub(crate) fn has_set_up(&self) -> bool {
@@ -106,8 +134,18 @@ impl Service {
             environment: test.environment.clone(),
             files: test.files.clone(),
             rules: ServiceSpec::default(),
+            is_named: false,
+            has_terminal: true,
+            is_probed: false,
         }
     }
+}
+
+/// Whether a line of output may affect the run.
+pub(crate) fn has_patterns(
+    OutputPatterns { leader, follower, fail, sometimes, .. }: &OutputPatterns,
+) -> bool {
+    leader.is_some() || follower.is_some() || !fail.is_empty() || !sometimes.is_empty()
 }
 
 impl Replicas {
@@ -138,9 +176,9 @@ impl Process {
     /// A process with fewer versions than others stays at its last.
     pub(crate) fn command(&self, version: usize, is_first_start: bool) -> String {
         let command = &self.versions[version.min(self.versions.len() - 1)];
-        match self.first_flags.as_ref().filter(|_| is_first_start) {
-            Some(flags) => format!("{command} {flags}"),
-            None => command.clone(),
+        match &self.first_flags {
+            Some(flags) if is_first_start => format!("{command} {flags}"),
+            _ => command.clone(),
         }
     }
 }

@@ -18,6 +18,10 @@ pub fn examine_host() -> std::io::Result<HostFacts> {
     Err(std::io::Error::new(std::io::ErrorKind::Unsupported, UNAVAILABLE.unwrap_or_default()))
 }
 
+pub(crate) fn fault_kinds() -> impl Iterator<Item = &'static harness::plan::KindInfo> {
+    std::iter::empty()
+}
+
 /// There are no guests.
 pub fn guest_cpu_time() -> std::time::Duration {
     std::time::Duration::ZERO

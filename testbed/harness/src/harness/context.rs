@@ -16,7 +16,7 @@ use timeline::Recorder;
 use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
-use crate::report::{Ending, Fact, Fired, GuestReport, NodeAnswers, Report, RunWarning};
+use crate::report::{Ending, Fact, FaultLog, Fired, GuestReport, NodeAnswers, Report, RunWarning};
 use crate::shell::Shell;
 use crate::watch::coverage::Coverage;
 
@@ -94,6 +94,8 @@ pub struct RunResult {
     pub ending: Ending,
     /// The measurements, and the verdict that derives from the ending.
     pub report: Report,
+    /// The faults that fired, and the situations that the system defines. [`Report::fired`] derives from them.
+    pub faults: FaultLog,
     /// The measures after the warm-up.
     pub measurements: Measurements,
     /// The history of operations.

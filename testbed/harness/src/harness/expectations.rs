@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use contract::Time;
 
 use crate::measure::{Expectation, Sample, TimingLog, Window};
-use crate::nemesis::{FaultTarget, Wake};
+use crate::nemesis::{Calendar, Wake};
 use crate::report::Finding;
 use crate::report::cost;
 use crate::spec::RunSpec;
@@ -18,11 +18,11 @@ pub(crate) struct MetricSnapshots {
 
 impl MetricSnapshots {
     /// Schedules a wake-up at each bound, except the start and the end of the run.
-    pub(crate) fn schedule(spec: &RunSpec, system: &impl FaultTarget) {
+    pub(crate) fn schedule(spec: &RunSpec, calendar: &dyn Calendar) {
         let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);
         let within: BTreeSet<Time> = bounds.filter(|at| *at > Time::ZERO && *at < spec.until).collect();
         for at in within {
-            system.wake_at(at, Wake::Measure);
+            calendar.wake_at(at, Wake::Measure);
         }
     }
 

@@ -2,8 +2,9 @@
 
 use contract::{NodeId, Time};
 use sim::World;
+use timeline::sentence;
 
-use crate::harness::system::SystemUnderTest;
+use crate::harness::system::{Laggard, System};
 use crate::history::records::Records;
 use crate::report::Violation;
 use crate::spec::RunSpec;
@@ -12,7 +13,7 @@ use crate::spec::plan::Core;
 const CHECK: &str = "liveness";
 
 /// The first unmet demand at the end of a run.
-pub(crate) fn violation<S: SystemUnderTest>(
+pub(crate) fn violation<S: System>(
     spec: &RunSpec,
     world: &World<S::Message>,
     records: &Records,
@@ -27,24 +28,29 @@ pub(crate) fn violation<S: SystemUnderTest>(
         );
         Violation::new(CHECK, message)
     } else if let Some((kind, at)) = records.progress.as_ref().and_then(|progress| progress.overdue) {
-        let message =
-            format!("no {kind} succeeded from the end of the faults at {} until {at}", spec.quiet_from);
-        Violation::new(CHECK, message).with_shape("progress")
-    } else if let Some(laggard) = laggard(spec, system) {
-        let message = format!("{laggard}, {tail} s after the faults had ended");
-        Violation::new(CHECK, message).with_shape("catch-up").with_nodes(system.lagging_node())
+        let from = spec.quiet_from;
+        let statement =
+            sentence!("no {kind} succeeded from the end of the faults at {from} until {at}", from, at);
+        Violation::stating(CHECK, statement).with_shape("progress")
+    } else if let Some(Laggard { description, node }) = laggard(spec, system) {
+        let statement = sentence!("{description}, {tail} s after the faults had ended", description);
+        Violation::stating(CHECK, statement).with_shape("catch-up").with_nodes(node)
     } else {
         let sizes = (1..=spec.world.nodes).map(NodeId).map(|node| (world.disk_bytes(node), node));
         let (space, (bytes, node)) =
             spec.recovery.space.zip(sizes.max()).filter(|(space, (bytes, _))| bytes > space)?;
-        let message = format!("the files of {node} have {bytes} bytes, and {space} are allowed");
-        Violation::new(CHECK, message).with_shape("space").with_nodes([node])
+        let statement = sentence!("the files of {node} have {bytes} bytes, and {space} are allowed", node);
+        Violation::stating(CHECK, statement).with_shape("space").with_nodes([node])
     };
-    Some(violation.with_evidence(system.describe_nodes()))
+    Some(violation.with_facts(system.recovery().map(|it| it.describe_nodes()).unwrap_or_default()))
+}
+
+pub(crate) fn is_progress_owed(system: &impl System) -> bool {
+    system.recovery().is_none_or(|recovery| recovery.owes_progress())
 }
 
 /// Whether a longer quiet tail could not change the verdict on progress and catching up.
-pub(crate) fn is_settled(spec: &RunSpec, records: &Records, system: &impl SystemUnderTest) -> bool {
+pub(crate) fn is_settled(spec: &RunSpec, records: &Records, system: &impl System) -> bool {
     let has_progress = records.progress.as_ref().is_none_or(|it| it.overdue.is_none() && it.is_settled());
     has_progress && laggard(spec, system).is_none()
 }
@@ -65,7 +71,7 @@ pub(crate) fn earliest_end(spec: &RunSpec) -> Time {
 }
 
 /// Whether the run would meet every demand on its quiet tail if it ended now.
-pub(crate) fn has_recovered<S: SystemUnderTest>(
+pub(crate) fn has_recovered<S: System>(
     spec: &RunSpec,
     world: &World<S::Message>,
     records: &Records,
@@ -75,8 +81,8 @@ pub(crate) fn has_recovered<S: SystemUnderTest>(
     has_read_all && is_settled(spec, records, system) && violation(spec, world, records, system).is_none()
 }
 
-fn laggard(spec: &RunSpec, system: &impl SystemUnderTest) -> Option<String> {
+fn laggard(spec: &RunSpec, system: &impl System) -> Option<Laggard> {
     // Outside a core, the faults stay.
     let are_all_healed = spec.checks.liveness.is_some_and(|liveness| liveness.core == Core::All);
-    (spec.recovery.catch_up && are_all_healed).then(|| system.laggard())?
+    if spec.recovery.catch_up && are_all_healed { system.recovery()?.laggard() } else { None }
 }

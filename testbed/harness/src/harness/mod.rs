@@ -1,30 +1,30 @@
-//! The event loop and the verdict of a run, for any system under test.
+//! The event loop of a run, for any system under test.
 
 pub(crate) mod context;
 mod expectations;
 mod liveness;
+mod outcome;
 mod phases;
 pub(crate) mod recording;
 pub(crate) mod system;
 pub(crate) mod vacuity;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::hash::Hash;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use contract::{Address, ClientId, GroupId, LogShape, NodeId, Replica, Time, WireSize};
+use contract::{Address, GroupId, LogShape, NodeId, Replica, Time, WireSize};
 use program::{Activity, WatchedRun};
 use sim::{Event, World, WorldConfig};
 use timeline::Recorder;
 
 use self::context::{RunContext, RunResult};
 use self::expectations::MetricSnapshots;
-use self::system::SystemUnderTest;
-use crate::client::{FINAL, needs_overtime};
+use self::system::System;
+use crate::client::needs_overtime;
 use crate::history::judge::HistoryCheck;
 use crate::history::records::{Records, SharedRecords};
 use crate::measure::Sample;
@@ -32,14 +32,13 @@ use crate::measure::counts::Operations;
 use crate::nemesis::{AppliedEntry, CallTraps, Nemesis, SharedAlarms, StepTraps, SystemFeeds, Wake};
 use crate::observe;
 use crate::report::limit::{self, Ask, Exceeded, Unfinished};
-use crate::report::measurements::Measurements;
 use crate::report::panics;
-use crate::report::{Ending, Fired, Latency, Report, Violation};
+use crate::report::{Ending, Violation};
 use crate::spec::{RunSpec, ScheduleEntry};
 use crate::watch::coverage::Coverage;
 use crate::watch::{Alert, Step, StepListener, Surroundings, Watch};
 
-/// How often a system is asked whether it still [needs overtime](SystemUnderTest::needs_overtime).
+/// How often a system is asked whether it still [needs overtime](system::Phases::needs_overtime).
 const OVERTIME_STEP: Duration = Duration::from_millis(10);
 
 /// How often a run that [may end early](liveness::earliest_end) asks whether it has recovered.
@@ -71,12 +70,8 @@ pub struct Harness<M> {
     pub coverage: Coverage,
     /// The check of the history. A system with a model of its own replaces it.
     pub judge: HistoryCheck,
-    /// Completes the ending.
-    pub review: Option<Review>,
     /// Whether the run writes a trace.
     pub is_traced: bool,
-    /// Whether the system itself notices code that spins. Programs and commands do, and can name the machine.
-    pub has_own_watchdog: bool,
     activity: Arc<Activity>,
     keep_disks: bool,
     stop_at: Time,
@@ -86,9 +81,6 @@ pub struct Harness<M> {
     /// The sample at the start of the overtime, which measurements leave out.
     loaded: Option<Sample>,
 }
-
-/// Completes the ending of a run that stopped at this time, with the facts that only one kind of system has.
-type Review = Box<dyn FnOnce(Ending, &Records, &[Fired], Time) -> Ending>;
 
 const STOPPED: &str = "the run was stopped before its end";
 
@@ -164,9 +156,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             recorder,
             coverage,
             judge,
-            review: None,
             is_traced,
-            has_own_watchdog: false,
             activity,
             keep_disks,
             stop_at: stop_at.unwrap_or(Time::FAR),
@@ -220,7 +210,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         }
     }
 
-    /// Whether the checker uses [`SystemUnderTest::operation_order`]. Otherwise the system should not collect the order,
+    /// Whether the checker uses [`Remains::order`](system::Remains::order). Otherwise the system should not collect the order,
     /// which grows with the run.
     pub fn uses_operation_order(&self) -> bool {
         self.judge.uses_order()
@@ -234,24 +224,33 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     ///
     /// # Errors
     /// If a limit was reached.
-    pub fn run<S: SystemUnderTest<Message = M>>(
+    pub fn run_system<S: System<Message = M>>(
         mut self,
         mut system: S,
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
-        let (model, drift_bound) = (system.failure_model(), system.clock_drift_bound());
+        let profile = system.profile();
         let (alarms, traps) = (Rc::clone(&self.alarms), Rc::clone(&self.traps));
         let (records, recorder) = (Rc::clone(&self.records), self.recorder.clone());
         let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
         let feeds = SystemFeeds { alarms, traps, steps: Rc::clone(&self.steps), lock_holders };
-        let mut nemesis = Nemesis::of_spec(&self.spec, model, drift_bound, feeds, recorder, &system);
+        let mut nemesis = Nemesis::of_spec(
+            &self.spec,
+            profile.failures,
+            profile.clock_drift_bound,
+            feeds,
+            recorder,
+            &system,
+        );
         let mut expectations = MetricSnapshots::default();
         let mut last_verdict = None;
         let end = panics::catch(|| {
-            let _watched = (!self.has_own_watchdog).then(|| self.start_watchdog());
+            let _watched = (!profile.has_own_watchdog).then(|| self.start_watchdog());
             let end = self.start(&mut system, &mut nemesis, exceeded);
             let end = end.or_else(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
-            last_verdict = end.is_none().then(|| system.last_verdict()).flatten().map(Ending::from);
+            if end.is_none() {
+                last_verdict = system.recovery().and_then(|recovery| recovery.last_ending());
+            }
             end
         });
         self.coverage.set_clock(None);
@@ -265,7 +264,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         observe::end(&self.recorder, self.world.now(), last_line);
         let end = end.unwrap_or_else(|panic| Some(system.violation_of_panic(&panic).into()));
         // The world goes on during a shell, so the history is no longer that of the run.
-        let end = if system.run_shell() { Some(EarlyStopReason::undecided(STOPPED)) } else { end };
+        let had_shell = system.phases().is_some_and(|phases| phases.run_shell());
+        let end = if had_shell { Some(EarlyStopReason::undecided(STOPPED)) } else { end };
         let ending = match end {
             Some(EarlyStopReason::Limit(limit)) => {
                 system.close();
@@ -273,7 +273,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             }
             Some(EarlyStopReason::Ending(ending)) => Some(ending),
             Some(EarlyStopReason::Recovered) => None,
-            None if system.owes_progress() => {
+            None if liveness::is_progress_owed(&system) => {
                 liveness::violation(&self.spec, &self.world, &self.records.borrow(), &system)
                     .map(Ending::Violation)
             }
@@ -293,7 +293,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         self.activity.watch(&format!("{origin}{}", self.spec.scenario), self.spec.seed)
     }
 
-    fn simulate<S: SystemUnderTest<Message = M>>(
+    fn simulate<S: System<Message = M>>(
         &mut self,
         system: &mut S,
         nemesis: &mut Nemesis,
@@ -305,10 +305,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         system.on_faults_changed(nemesis);
         let interest = self.coverage.interest();
         let measured_from = self.spec.measured_from();
+        let has_slow_events = system.profile().has_slow_events;
         let mut events = 0;
         let mut until = self.spec.until.min(liveness::earliest_end(&self.spec));
         loop {
-            if system.has_load_ended() && world.now() < self.spec.until {
+            if system.phases().is_some_and(|phases| phases.has_load_ended()) && world.now() < self.spec.until
+            {
                 self.end_load_early(system, nemesis);
                 until = world.now();
             }
@@ -330,16 +332,20 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                     until = spec.until.min(until + RECOVERY_STEP);
                     continue;
                 }
-                system.end_load();
+                let phases = system.phases();
+                if let Some(phases) = phases {
+                    phases.end_load();
+                }
                 let repairs = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until);
-                let goes_on = needs_overtime(spec, &records.borrow(), until) || system.needs_overtime(until);
+                let goes_on = needs_overtime(spec, &records.borrow(), until)
+                    || phases.is_some_and(|phases| phases.needs_overtime(until));
                 until = repairs.or_else(|| goes_on.then(|| until + OVERTIME_STEP))?;
                 if repairs.is_none() && self.loaded.is_none() {
                     self.loaded =
                         Some(Sample { at: spec.until, ..sample(spec, world, &records.borrow(), system) });
                     // The answers and the time of the read-back must not help a cluster that recovers too late.
                     if spec.has_overtime_for_read_back()
-                        && system.owes_progress()
+                        && liveness::is_progress_owed(system)
                         && let Some(violation) = liveness::violation(spec, world, &records.borrow(), system)
                     {
                         return Some(violation.into());
@@ -361,9 +367,10 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 Event::Control(number) => match Wake::decode(number) {
                     Wake::Measure => expectations.measure(sample(spec, world, &records.borrow(), system)),
                     wake => {
-                        let fault_counts = |nemesis: &Nemesis| (nemesis.fired().len(), world.stats().crashes);
+                        let fault_counts =
+                            |nemesis: &Nemesis| (nemesis.faults().len(), world.stats().crashes);
                         let before = fault_counts(nemesis);
-                        nemesis.on_wake(wake, system);
+                        nemesis.wake(wake, system);
                         if spec.read_back.after_restarts {
                             observe_restarts(spec, world, &mut records.borrow_mut());
                         }
@@ -384,7 +391,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 return Some(violation.into());
             }
             events += 1;
-            if limit::is_due(events) || system.has_slow_events() {
+            if limit::is_due(events) || has_slow_events {
                 self.reached.set(world.now());
                 if let Some(limit) = exceeded() {
                     return Some(EarlyStopReason::Limit(limit));
@@ -408,110 +415,6 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             }
         }
     }
-
-    /// Checks the history and the expectations, unless `ending` has settled the run, and builds the report. The system's
-    /// `last_verdict` counts only if all other checks pass.
-    fn finish<S: SystemUnderTest<Message = M>>(
-        self,
-        mut system: S,
-        nemesis: Nemesis,
-        expectations: &MetricSnapshots,
-        (ending, last_verdict): (Option<Ending>, Option<Ending>),
-        exceeded: &mut Ask<'_>,
-    ) -> Result<RunResult, Unfinished> {
-        let Self { spec, world, records, recorder, judge, review, keep_disks, warm, mut loaded, .. } = self;
-        let records = &mut *records.borrow_mut();
-        let mut last = sample(&spec, &world, records, &system);
-        system.close();
-        let order = system.operation_order(records);
-        records.close();
-        let (digest, simulated) = (world.digest(), world.now());
-        let (mut fired, extent) = (nemesis.fired().to_vec(), nemesis.extent());
-        fired.extend(system.fired());
-        fired.sort_by_key(|fired| fired.at);
-        let lost_writes = system.lost_writes();
-        let disks = (1..=spec.world.nodes)
-            .filter(|_| keep_disks)
-            .map(|node| world.disk_entries(NodeId(node)))
-            .collect();
-        // Drop the simulated nodes and disks first, because the history check can use a lot of memory.
-        drop((system, nemesis, world));
-        let is_whole = ending.is_none();
-        let checked = judge.finish(ending, records, &order, exceeded);
-        let checked = checked.map_err(|limit| Unfinished { limit, simulated, is_over: true })?;
-        // Only the check of the history knows this count.
-        for sample in loaded.iter_mut().chain([&mut last]) {
-            sample.transactions.write_skews = records.counts.write_skews;
-        }
-        let judged = loaded.filter(|_| spec.has_overtime_for_read_back()).unwrap_or(last);
-        let mut ending = match (checked, expectations.unmet(&spec, &records.timings, &judged)) {
-            (Ending::Passed, Some(finding)) => Ending::Violation(finding.into()),
-            (Ending::Passed, None) => last_verdict.unwrap_or(Ending::Passed),
-            (ending, _) => ending,
-        };
-        if let Some(review) = review {
-            ending = review(ending, records, &fired, simulated);
-        }
-        if ending == Ending::Passed
-            && let Some(doubt) = vacuity::doubt(&spec, records, &extent.damaged)
-        {
-            ending = Ending::Undecided(doubt);
-        }
-        let may_warn = is_whole && ending.violation().is_none();
-        let warnings = if may_warn { vacuity::warnings(&spec, records, &fired) } else { BTreeSet::new() };
-        if let Ending::Violation(violation) = &mut ending {
-            violation.evidence.extend(lost_writes);
-            recorder.with(|timeline| timeline.blame(violation.blame()));
-        } else {
-            // A monitor may have marked a consequence of bad input or of a limit.
-            recorder.with(|timeline| timeline.blame = None);
-        }
-        let report = Report {
-            scenario: spec.scenario.clone(),
-            seed: spec.seed,
-            bug: spec.bugs.0,
-            verdict: ending.clone().into(),
-            digest,
-            simulated,
-            world: last.world,
-            seen: last.seen,
-            operations: last.operations,
-            latency: Latency::of(records),
-            availability: records.availability(simulated),
-            storage: last.storage,
-            transactions: spec.transactions.is_some().then_some(records.counts),
-            fired,
-            extent,
-        };
-        let transactions = std::mem::take(&mut records.transactions);
-        let history = std::mem::take(&mut records.history);
-        let shown = ending.violation().into_iter().flat_map(|violation| &violation.subjects.operations);
-        let witnesses = shown.filter_map(|op| records.invoked.get(op.0 as usize).copied()).collect();
-        let invoked = invoked_arrivals(&spec, std::mem::take(&mut records.invoked));
-        let violated_at = records.violated_at;
-        let load_start = spec.load_start;
-        let log = std::mem::take(&mut records.timings);
-        let until = loaded.unwrap_or(last);
-        let measurements =
-            Measurements { spec, log, from: warm.filter(|it| it.at <= until.at).unwrap_or(until), until };
-        Ok(RunResult {
-            ending,
-            report,
-            measurements,
-            history,
-            transactions,
-            calls: records.call_history(),
-            order,
-            invoked,
-            witnesses,
-            disks,
-            guests: None,
-            answers: records.answers.rows(),
-            warnings,
-            violated_at,
-            load_start,
-        })
-    }
 }
 
 /// Wakes the nemesis for a fault that waits for a step.
@@ -533,7 +436,7 @@ fn step_listener<M: Clone + Hash + WireSize + 'static>(
 /// just before the planned end. The extra time does not help a run that has failed the liveness check.
 fn end_of_repairs(spec: &RunSpec, nemesis: &Nemesis, records: &Records) -> Option<Time> {
     let check = spec.placement.and(spec.checks.liveness)?;
-    (records.answered_in_quiet >= check.operations).then(|| nemesis.last_stop + check.after_heal)
+    (records.answered_in_quiet >= check.operations).then(|| nemesis.last_stop() + check.after_heal)
 }
 
 fn observe_restarts<M: Clone + Hash + WireSize>(spec: &RunSpec, world: &World<M>, records: &mut Records) {
@@ -542,26 +445,8 @@ fn observe_restarts<M: Clone + Hash + WireSize>(spec: &RunSpec, world: &World<M>
     records.restarts.observe(world.now(), stats.crashes + stats.kills, down.collect());
 }
 
-/// The arrivals of the operations, each once. A read-back shares the arrival of its write, or has none. The operations
-/// of a test's own history have none.
-fn invoked_arrivals(spec: &RunSpec, mut invoked: Vec<(ClientId, u64)>) -> Vec<(ClientId, u64)> {
-    if spec.has_start_up() && spec.world.clients == 0 {
-        return Vec::new();
-    }
-    if spec.read_back.after_restarts || spec.read_back.at_end {
-        let mut seen = BTreeSet::new();
-        invoked.retain(|&(client, number)| number != FINAL && seen.insert((client, number)));
-    }
-    invoked
-}
-
 /// Takes the current measurements.
-fn sample<S: SystemUnderTest>(
-    spec: &RunSpec,
-    world: &World<S::Message>,
-    records: &Records,
-    system: &S,
-) -> Sample {
+fn sample<S: System>(spec: &RunSpec, world: &World<S::Message>, records: &Records, system: &S) -> Sample {
     let disks = (1..=spec.world.nodes).map(|node| world.disk_bytes(NodeId(node)));
     let mut sample = Sample {
         at: world.now(),

@@ -4,8 +4,7 @@
 //! start-up: services get ready → load: clients, tests and faults → overtime: recovery and final checks
 //! ```
 //!
-//! Only a run with services or a test has a start-up. Its length is not known before, so the spec's times are moved when
-//! the load starts.
+//! Not every run has a start-up. Its length is not known before, so the spec's times are moved when the load starts.
 
 use std::fmt::Display;
 use std::hash::Hash;
@@ -13,9 +12,10 @@ use std::rc::Rc;
 
 use contract::{Time, WireSize};
 use sim::Event;
+use timeline::sentence;
 
 use super::expectations::MetricSnapshots;
-use super::system::SystemUnderTest;
+use super::system::System;
 use super::{EarlyStopReason, Harness, STOPPED};
 use crate::history::progress::OperationProgress;
 use crate::nemesis::{Nemesis, Wake};
@@ -26,7 +26,7 @@ use crate::spec::RunSpec;
 
 impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     /// Starts the system and then its load, unless the run ends before that.
-    pub(super) fn start<S: SystemUnderTest<Message = M>>(
+    pub(super) fn start<S: System<Message = M>>(
         &mut self,
         system: &mut S,
         nemesis: &mut Nemesis,
@@ -43,12 +43,14 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         if end.is_none() {
             observe::announce(&self.recorder, self.world.now(), "The load begins");
             self.plan_load(system, nemesis);
-            system.begin_load(&self.spec);
+            if let Some(phases) = system.phases() {
+                phases.begin_load(&self.spec);
+            }
         }
         end
     }
 
-    fn await_start_up<S: SystemUnderTest<Message = M>>(
+    fn await_start_up<S: System<Message = M>>(
         &self,
         system: &mut S,
         nemesis: &mut Nemesis,
@@ -56,7 +58,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     ) -> Option<EarlyStopReason> {
         for _ in 0..self.spec.events {
             match system.next_event(&self.world, self.stop_at) {
-                Some(Event::Control(number)) => nemesis.on_wake(Wake::decode(number), system),
+                Some(Event::Control(number)) => nemesis.wake(Wake::decode(number), system),
                 Some(event) => system.deliver(event),
                 None if self.stop_at < Time::FAR => return Some(EarlyStopReason::undecided(STOPPED)),
                 // Only a replay that was edited can have such a cycle.
@@ -71,7 +73,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             if let Some(limit) = exceeded() {
                 return Some(EarlyStopReason::Limit(limit));
             }
-            if system.is_ready_for_load() {
+            if system.phases().is_none_or(|phases| phases.is_ready_for_load()) {
                 return None;
             }
         }
@@ -79,14 +81,14 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         Some(EarlyStopReason::undecided(what))
     }
 
-    fn plan_load(&self, system: &impl SystemUnderTest, nemesis: &mut Nemesis) {
+    fn plan_load(&self, system: &impl System, nemesis: &mut Nemesis) {
         let RunSpec { load_start, quiet_from, recovery, .. } = *self.spec;
         let records = &mut *self.records.borrow_mut();
         records.quiet_from = quiet_from;
         records.progress =
             recovery.within.map(|within| OperationProgress::new(quiet_from, quiet_from + within));
-        nemesis.begin(&self.spec, system);
-        MetricSnapshots::schedule(&self.spec, system);
+        nemesis.begin(&self.spec, system.calendar());
+        MetricSnapshots::schedule(&self.spec, system.calendar());
         // A search plans further runs from the visits, so they take the time of the spec.
         let world = self.world.clone();
         let clock = move || (Time::ZERO + world.now().since(load_start), world.stats().events);
@@ -94,7 +96,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     }
 
     /// Heals the faults now, because the system's own load has ended.
-    pub(super) fn end_load_early(&mut self, system: &mut impl SystemUnderTest, nemesis: &mut Nemesis) {
+    pub(super) fn end_load_early(&mut self, system: &mut impl System, nemesis: &mut Nemesis) {
         let now = self.world.now();
         self.spec = Rc::new(RunSpec { until: now, quiet_from: now, ..RunSpec::clone(&self.spec) });
         self.records.borrow_mut().quiet_from = now;
@@ -107,7 +109,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     pub(super) fn unexplained_stop(&self, nemesis: &Nemesis) -> Option<Violation> {
         let (node, stop) = nemesis.unexplained()?;
         observe::prompt(&self.recorder, self.world.now(), *node, || "stops by itself".to_owned());
-        let message = format!("{} stopped by itself: {}", self.spec.node_names().of(*node), stop.why);
-        Some(Violation::new("node-stopped", message).with_nodes([*node]))
+        let statement = sentence!("{node} stopped by itself: {why}", node = node, why = &stop.why);
+        Some(Violation::stating("node-stopped", statement).with_nodes([*node]))
     }
 }

@@ -6,49 +6,31 @@ use std::rc::Rc;
 use contract::{FailureModel, NodeId, OpId, Time, WireSize};
 use sim::fault::Fault;
 use sim::{CrashReport, Event, Injected, World};
+use timeline::Sentence;
 
 use crate::history::records::Records;
 use crate::measure::Sample;
-use crate::nemesis::{FaultTarget, Nemesis};
+use crate::nemesis::{Nemesis, Nodes};
 use crate::report::panics::Caught;
-use crate::report::{Ending, Finding, Fired, Verdict, Violation};
+use crate::report::{Ending, Fact, FaultLog, FiredFault, RunWarning, Violation};
 use crate::spec::RunSpec;
 
 /// The nodes and clients of a run.
 ///
 /// Build one on the world and the records of a [`Harness`](crate::Harness), and pass it to
-/// [`Harness::run`](crate::Harness::run). The nemesis acts on it through [`FaultTarget`].
-pub trait SystemUnderTest: FaultTarget {
+/// [`Harness::run_system`](crate::Harness::run_system). The nemesis acts on its [`Nodes`].
+pub trait System: Nodes {
     /// The messages that nodes and clients exchange.
     type Message: 'static;
 
-    /// The failures that the system promises to survive. The nemesis withholds the others.
-    fn failure_model(&self) -> FailureModel;
-
-    /// The clock drift that the system tolerates, in parts per million. `None` if it does not rely on clocks.
-    fn clock_drift_bound(&self) -> Option<u32> {
-        None
-    }
+    /// The facts about it that hold for a whole run.
+    fn profile(&self) -> SystemProfile;
 
     /// Starts all nodes and clients. With a [start-up](RunSpec::has_start_up), the clients wait for the load.
     fn start(&mut self);
 
-    /// Whether the start-up is over. It is polled after every event of the start-up.
-    fn is_ready_for_load(&self) -> bool {
-        true
-    }
-
-    /// Starts the load after a start-up. The times of this spec count from the start of the run.
-    fn begin_load(&mut self, _spec: &Rc<RunSpec>) {}
-
-    /// Whether the load has ended by itself. The faults then heal at once.
-    #[inline]
-    fn has_load_ended(&self) -> bool {
-        false
-    }
-
-    /// Called when the load is over, and again during the overtime.
-    fn end_load(&mut self) {}
+    /// Delivers an event to its node or client. Control events go to the nemesis instead.
+    fn deliver(&mut self, event: Event<Self::Message>);
 
     /// Returns the next event up to `until`. A system with an executor of its own runs that executor here.
     #[inline(always)]
@@ -56,51 +38,100 @@ pub trait SystemUnderTest: FaultTarget {
         world.next(until)
     }
 
-    /// Delivers an event to its node or client. Control events go to the nemesis instead.
-    fn deliver(&mut self, event: Event<Self::Message>);
-
     /// Called at the start, and after the nemesis has acted.
     fn on_faults_changed(&mut self, _nemesis: &Nemesis) {}
 
-    /// The first violation that the system has observed. It is polled after every event, and ends the run.
-    fn finding(&self) -> Option<Finding> {
-        None
-    }
-
-    /// The reason why the run must end now. It succeeds [`finding`](Self::finding), which it returns by default.
+    /// The reason why the run must end now. It is polled after every event.
     #[inline]
     fn ending(&self) -> Option<Ending> {
-        self.finding().map(|finding| Ending::Violation(finding.into()))
-    }
-
-    /// The verdict of the system's own checks at the planned end, unless they pass.
-    fn last_verdict(&self) -> Option<Verdict> {
         None
     }
 
-    /// Whether the run must go on at a time beyond its planned end, because the clients have final work to do.
-    fn needs_overtime(&self, _now: Time) -> bool {
-        false
-    }
-
-    /// Whether one event may take much real time. The run's limits are then polled after each.
-    fn has_slow_events(&self) -> bool {
-        false
+    /// Turns a panic of a node or a client into a violation.
+    fn violation_of_panic(&self, panic: &Caught) -> Violation {
+        panic.finding(None, self.calendar().now()).into()
     }
 
     /// Adds the measurements that only the system knows. The others are filled in.
     fn measure(&self, _sample: &mut Sample) {}
 
-    /// Describes each node's state, to show why a cluster does not recover.
-    fn describe_nodes(&self) -> Vec<String>;
-
-    /// Describes a live member that lacks entries from before the faults ended, or a membership change that has not ended.
-    fn laggard(&self) -> Option<String> {
+    /// The phases of its load, if it decides on them.
+    #[inline]
+    fn phases(&self) -> Option<&dyn Phases> {
         None
     }
 
-    /// The member that [`laggard`](Self::laggard) describes, if it describes one.
-    fn lagging_node(&self) -> Option<NodeId> {
+    /// Its state at the end of the quiet tail, if it can tell.
+    fn recovery(&self) -> Option<&dyn Recovery> {
+        None
+    }
+
+    /// Drops every callback that holds the world. Otherwise the world and its tasks would keep each other alive.
+    fn close(&mut self) {}
+
+    /// Its part of the result. It is asked once, after [`close`](Self::close).
+    fn remains(&self, _records: &Records) -> Remains {
+        Remains::default()
+    }
+}
+
+/// The facts about a system that hold for a whole run.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct SystemProfile {
+    /// The failures that it promises to survive. The nemesis withholds the others.
+    pub failures: FailureModel,
+    /// The clock drift that it tolerates, in parts per million. `None` if it does not rely on clocks.
+    pub clock_drift_bound: Option<u32>,
+    /// Whether one event may take much real time. The run's limits are then polled after each.
+    pub has_slow_events: bool,
+    /// Whether it notices code that spins. Otherwise the harness does, but cannot name the machine.
+    pub has_own_watchdog: bool,
+    /// Whether a pass needs an acknowledged write even in an experiment, which may expect that none succeeds.
+    pub must_acknowledge: bool,
+}
+
+impl SystemProfile {
+    /// The profile of a system that survives these failures, and has no other trait.
+    pub fn new(failures: FailureModel) -> Self {
+        Self {
+            failures,
+            clock_drift_bound: None,
+            has_slow_events: false,
+            has_own_watchdog: false,
+            must_acknowledge: false,
+        }
+    }
+}
+
+/// A system that has a say in when its load begins and ends.
+pub trait Phases {
+    /// Whether the [start-up](RunSpec::has_start_up) is over. It is polled after every event of the start-up.
+    fn is_ready_for_load(&self) -> bool;
+
+    /// Starts the load after a start-up. The times of this spec count from the start of the run.
+    fn begin_load(&self, spec: &Rc<RunSpec>);
+
+    /// Whether the load has ended by itself. The faults then heal at once.
+    fn has_load_ended(&self) -> bool;
+
+    /// Called when the load is over, and again during the overtime.
+    fn end_load(&self);
+
+    /// Whether the run must go on at a time beyond its planned end, because there is final work to do.
+    fn needs_overtime(&self, now: Time) -> bool;
+
+    /// Runs the user's [shell](crate::shell) after the end of the run. Returns whether there was one.
+    fn run_shell(&self) -> bool;
+}
+
+/// A system that tells how far it has recovered from the faults.
+pub trait Recovery {
+    /// Describes each node's state, to show why the system does not recover.
+    fn describe_nodes(&self) -> Vec<Sentence>;
+
+    /// A live member that lacks entries from before the faults ended, or a membership change that has not ended.
+    fn laggard(&self) -> Option<Laggard> {
         None
     }
 
@@ -109,38 +140,50 @@ pub trait SystemUnderTest: FaultTarget {
         true
     }
 
-    /// Runs the user's [shell](crate::shell) after the end of the run. Returns whether there was one.
-    fn run_shell(&mut self) -> bool {
-        false
+    /// The ending that the system's own checks give at the planned end, unless they pass.
+    fn last_ending(&self) -> Option<Ending> {
+        None
     }
+}
 
-    /// Drops every callback that holds the world. Otherwise the world and its tasks would keep each other alive.
-    fn close(&mut self) {}
+/// A part of a system that has not caught up.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct Laggard {
+    /// What it lacks.
+    pub description: Sentence,
+    /// The member, if it is one.
+    pub node: Option<NodeId>,
+}
 
-    /// Turns a panic of a node or a client into a finding.
-    fn finding_of_panic(&self, panic: &Caught) -> Finding {
-        panic.finding(None, self.now())
+impl Laggard {
+    /// Creates one from its fields.
+    pub fn new(description: impl Into<Sentence>, node: Option<NodeId>) -> Self {
+        Self { description: description.into(), node }
     }
+}
 
-    /// Turns a panic into a violation. It succeeds [`finding_of_panic`](Self::finding_of_panic), which it returns by default.
-    fn violation_of_panic(&self, panic: &Caught) -> Violation {
-        self.finding_of_panic(panic).into()
-    }
-
-    /// The acknowledged writes that crashes destroyed, a sentence each.
-    fn lost_writes(&self) -> Vec<String> {
-        Vec::new()
-    }
-
-    /// The faults that fired without the nemesis.
-    fn fired(&self) -> Vec<Fired> {
-        Vec::new()
-    }
-
+/// A system's part of the result. It outlives the system and its world.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct Remains {
     /// A guess at the order in which operations took effect. A right guess saves the checker its search.
-    fn operation_order(&self, _records: &Records) -> Vec<OpId> {
-        Vec::new()
-    }
+    pub order: Vec<OpId>,
+    /// The faults that fired without the nemesis, and the system's own situations.
+    pub faults: FaultLog,
+    /// The facts that any violation of this run gets, such as the writes that crashes destroyed.
+    pub facts: Vec<Fact>,
+    /// Has the last word on the ending.
+    pub review: Option<Box<dyn Review>>,
+}
+
+/// Completes a result with the facts that only one kind of system has.
+pub trait Review {
+    /// Returns the ending of a run that stopped at `now`, and whose history has been checked.
+    fn ending(&self, ending: Ending, records: &Records, faults: &[FiredFault], now: Time) -> Ending;
+
+    /// The further warnings of a run that came to its planned end without a violation.
+    fn warnings(&self, faults: &[FiredFault]) -> Vec<RunWarning>;
 }
 
 /// The node that a fault takes down, if any.
@@ -154,7 +197,7 @@ pub fn node_taken_down(fault: &Fault) -> Option<NodeId> {
     }
 }
 
-/// Injects a fault into a world, and describes the data that it destroyed. [`FaultTarget::inject`] returns this result.
+/// Injects a fault into a world, and describes the data that it destroyed. [`Nodes::inject`] returns this result.
 pub fn inject<M: Clone + Hash + WireSize>(world: &World<M>, fault: &Fault) -> (Injected, Option<String>) {
     let before = world.stats().lost;
     let injected = world.inject(fault);

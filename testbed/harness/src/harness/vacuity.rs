@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 
 use contract::NodeId;
 
+use super::system::SystemProfile;
 use crate::history::records::Records;
-use crate::report::{Fired, RunWarning};
+use crate::report::{FiredFault, RunWarning};
 use crate::spec::RunSpec;
 use crate::spec::plan::{Kind, is_of_swarm, origin};
 
@@ -13,11 +14,16 @@ use crate::spec::plan::{Kind, is_of_swarm, origin};
 pub const SILENCE: &str = "no operation was answered";
 
 /// Why the run proves nothing. A node with a `damaged` disk may stay down.
-pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Option<String> {
+pub(super) fn doubt(
+    spec: &RunSpec,
+    profile: SystemProfile,
+    records: &Records,
+    damaged: &[NodeId],
+) -> Option<String> {
     let written = &records.written;
     let unread = written.epochs.len() - written.read_at_end;
     if !records.has_acknowledged_write() {
-        if needs_write(spec) && written.invoked > 0 {
+        if needs_write(spec, profile) && written.invoked > 0 {
             let what = if records.answered == 0 { SILENCE } else { "no write was acknowledged" };
             return Some(with_cause(what, written.last_failure.as_deref()));
         }
@@ -31,8 +37,8 @@ pub(super) fn doubt(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Op
 }
 
 /// A shrunk run may have kept only writes that fail. An experiment may expect that none succeeds, as in a minority.
-fn needs_write(spec: &RunSpec) -> bool {
-    let is_experiment = spec.system.commands.is_none() && !spec.expectations.is_empty();
+fn needs_write(spec: &RunSpec, profile: SystemProfile) -> bool {
+    let is_experiment = !profile.must_acknowledge && !spec.expectations.is_empty();
     spec.only.is_none() && !is_experiment
 }
 
@@ -40,7 +46,7 @@ fn with_cause(what: &str, cause: Option<&str>) -> String {
     cause.map_or_else(|| what.to_owned(), |cause| format!("{what}: {cause}"))
 }
 
-pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[Fired]) -> BTreeSet<RunWarning> {
+pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[FiredFault]) -> BTreeSet<RunWarning> {
     // A `chance` fires under the names of its points.
     let listed = spec.faults().filter(|it| !is_of_swarm(it) && it.action.kind != Kind::Chance);
     let mut idle = BTreeSet::from_iter(listed.map(|fault| origin(&fault.name)));
@@ -51,12 +57,5 @@ pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[Fired]) -> BT
         BTreeSet::from_iter(idle.into_iter().map(|name| RunWarning::IdleFault(name.to_owned())));
     warnings.extend(records.answers.silent_nodes().into_iter().map(RunWarning::SilentNode));
     warnings.extend(records.written.lacks_reads.then_some(RunWarning::NoReads));
-    let has_run = spec
-        .system
-        .commands
-        .iter()
-        .any(|it| it.has_templates() || it.test.iter().any(|test| !test.run.is_empty()));
-    let has_missed_faults = has_run && fired.iter().all(|it| it.action.is_none());
-    warnings.extend(has_missed_faults.then_some(RunWarning::RunWithoutFaults));
     warnings
 }

@@ -7,7 +7,7 @@ use rand::seq::IndexedRandom;
 use sim::rng::{Keys, Purpose};
 
 use crate::spec::RunSpec;
-use crate::spec::plan::{ClientGroups, ClientTarget, PlannedFault, origin};
+use crate::spec::plan::{ClientGroups, ClientTarget, origin};
 
 /// Returns the clients that hold a lock now.
 pub(crate) type LockHolderQuery = Box<dyn Fn() -> Vec<ClientId>>;
@@ -23,12 +23,12 @@ impl ClientResolver {
         Self { targets: spec.client_targets.clone(), clients: spec.world.clients, lock_holders }
     }
 
-    /// The clients of each group. The list is empty if the fault names no client.
+    /// The clients of each group of the fault with this name. The list is empty if it names no client.
     ///
     /// A report does not record them. So the draws depend on the time and not on the fault's id, which changes when a
     /// hunt or a shrink schedules the strike again.
-    pub(super) fn resolve(&self, fault: &PlannedFault, keys: &Keys, now: Time) -> Vec<Vec<ClientId>> {
-        let Some(groups) = self.targets.get(origin(&fault.name)) else { return Vec::new() };
+    pub(super) fn resolve(&self, name: &str, keys: &Keys, now: Time) -> Vec<Vec<ClientId>> {
+        let Some(groups) = self.targets.get(origin(name)) else { return Vec::new() };
         let mut draws = keys.stream(Purpose::new("clients"), now.0);
         // Shrinking may have removed a named client. It is then never free.
         let mut free: Vec<ClientId> = (1..=self.clients).map(ClientId).collect();

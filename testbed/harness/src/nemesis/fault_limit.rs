@@ -165,6 +165,11 @@ impl FaultLimiter {
             if !(kind == Kind::LostFile && self.detects_lost_files) {
                 self.silently_damaged.insert(node);
             }
+            let is_survivable = self.memberships.iter().all(|it| self.survives(it, &self.damaged));
+            assert!(
+                is_survivable || self.limits == Limits::Any,
+                "every membership must keep a quorum of intact disks"
+            );
         }
         if kind.troubles_disk() {
             self.troubled.insert(node);

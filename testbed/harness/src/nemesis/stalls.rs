@@ -1,15 +1,18 @@
-//! The faults that stall the threads of commands: `thread-stall` and `stall-kill`.
+//! The faults that stall the threads of nodes: `thread-stall` and `stall-kill`.
 
 use std::time::Duration;
 
 use contract::NodeId;
 use sim::code::StallRule;
-use sim::fault::{self, Fault, Parameters};
+use sim::fault::Parameters;
 use sim::rng::Purpose;
+use timeline::{Sentence, sentence};
 
-use super::{FaultTarget, Nemesis, Wake};
+use super::Wake;
+use super::context::{Effect, FaultContext, NO_SUCH_FAULT, NO_SUCH_NODE};
+use super::healing::{FaultsInForce, Lasting};
+use super::triggers::Firing;
 use crate::hash::mix_bytes;
-use crate::observe;
 use crate::spec::StallPlaces;
 use crate::spec::plan::{Action, Kind, Measure};
 
@@ -23,46 +26,48 @@ pub(super) struct ActiveStalls {
     downtime: Option<Duration>,
 }
 
-impl Nemesis {
-    /// Begins the fault with this name. The error says why nothing happens.
-    pub(super) fn begin_stalls(
-        &mut self,
-        name: &str,
-        action: &Action,
-        nodes: Vec<NodeId>,
-        system: &mut dyn FaultTarget,
-    ) -> Result<String, String> {
-        if nodes.is_empty() {
-            return Err("nothing: there is no such node now".to_owned());
-        }
-        let rule = rule_of(action, self.exposure.details(name).and_then(|details| details.places.clone()));
-        for node in &nodes {
-            // Shrinking changes the ids and the times of faults, but must keep their draws.
-            let key = self.keys.key(Purpose::new("stalls"), mix_bytes(node.0.into(), name.as_bytes()));
-            system.begin_stalls(*node, self.begun, &rule, key);
-        }
-        let downtime = (action.kind == Kind::StallKill).then(|| action.lasts());
-        let until = system.now() + if downtime.is_some() { longest(action) } else { action.lasts() };
-        let text = describe(&rule, &Vec::from_iter(nodes.iter().map(NodeId::to_string)).join(" "));
-        observe::fault(&self.recorder, system.now(), &text);
-        self.stalls.insert(self.begun, ActiveStalls { nodes, downtime });
-        system.wake_at(until, Wake::End(self.begun));
-        self.begun += 1;
-        Ok(match downtime {
-            Some(downtime) => format!("{text}; kill it at {until}; until {}", until + downtime),
-            None => format!("{text}; until {until}"),
-        })
+pub(super) fn begin(
+    Firing { name, action, .. }: &Firing,
+    places: Option<StallPlaces>,
+    in_force: &mut FaultsInForce,
+    context: &FaultContext<'_>,
+) -> Effect {
+    let system = context.system.capabilities().stalls.ok_or(NO_SUCH_FAULT)?;
+    let nodes = action.nodes();
+    if nodes.is_empty() {
+        return Err(NO_SUCH_NODE.into());
     }
+    let rule = rule_of(action, places);
+    for node in &nodes {
+        // Shrinking changes the ids and the times of faults, but must keep their draws.
+        let key = context.keys.key(Purpose::new("stalls"), mix_bytes(node.0.into(), name.as_bytes()));
+        system.begin_stalls(*node, in_force.next, &rule, key);
+    }
+    let downtime = (action.kind == Kind::StallKill).then(|| action.lasts());
+    let until = context.now() + if downtime.is_some() { longest(action) } else { action.lasts() };
+    let effect = describe(&rule, &Sentence::join(&nodes, " "));
+    context.show(&effect);
+    in_force.add(Lasting::Stalls(ActiveStalls { nodes, downtime }), until, context);
+    Ok(match downtime {
+        Some(downtime) => {
+            sentence!("{effect}; kill it at {until}; until {end}", effect, until, end = until + downtime)
+        }
+        None => sentence!("{effect}; until {until}", effect, until),
+    })
+}
 
-    /// Ends the fault with this number, if it is one that stalls threads.
-    pub(super) fn end_stalls(&mut self, number: u32, system: &mut dyn FaultTarget) {
-        let Some(ActiveStalls { nodes, downtime }) = self.stalls.remove(&number) else { return };
-        for node in nodes {
+impl ActiveStalls {
+    pub(super) fn end(self, number: u32, context: &mut FaultContext<'_>) {
+        for node in self.nodes {
             // The quiet tail releases a held thread, and spares its node.
-            if let Some(downtime) = downtime.filter(|_| !self.quiet && system.is_up(node)) {
-                let _ = system.inject(&Fault::Kill(fault::Kill { node }));
-                system.wake_at(self.quiet_from.min(system.now() + downtime), Wake::Restart(node));
+            if let Some(downtime) = self.downtime
+                && !context.tail.has_begun
+                && context.is_up(node)
+            {
+                context.kill(node);
+                context.wake_at(context.tail.from.min(context.now() + downtime), Wake::Restart(node));
             }
+            let system = context.system.capabilities().stalls.expect("a system must keep its capabilities");
             system.end_stalls(node, number);
         }
     }
@@ -81,15 +86,19 @@ fn rule_of(action: &Action, places: Option<StallPlaces>) -> StallRule {
     }
 }
 
-fn describe(rule: &StallRule, nodes: &str) -> String {
-    let stall = |longest: &Duration| format!("stall threads of {nodes} for up to {longest:.1?}");
+fn describe(rule: &StallRule, nodes: &Sentence) -> Sentence {
+    let stall =
+        |longest: &Duration| sentence!("stall threads of {nodes} for up to {longest:.1?}", nodes = nodes);
     match rule {
         StallRule::Drawn { longest, .. } => stall(longest),
-        StallRule::Listed { places, longest } => match &places[..] {
-            [place] => format!("{} at {place}", stall(longest)),
-            _ => format!("{} at {} places", stall(longest), places.len()),
-        },
-        StallRule::Hold(place) => format!("hold a thread of {nodes} at {place}"),
-        _ => format!("hold a thread of {nodes} at a lock operation"),
+        StallRule::Listed { places, longest } => {
+            let places = match &places[..] {
+                [place] => place.to_string(),
+                _ => format!("{} places", places.len()),
+            };
+            sentence!("{stall} at {places}", stall = stall(longest))
+        }
+        StallRule::Hold(place) => sentence!("hold a thread of {nodes} at {place}", nodes = nodes),
+        _ => sentence!("hold a thread of {nodes} at a lock operation", nodes = nodes),
     }
 }

@@ -7,10 +7,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use contract::NodeId;
-use sim::fault::{self, Fault, Parameters};
+use sim::fault::Parameters;
+use timeline::{Sentence, sentence};
 
-use super::{FaultTarget, Nemesis, Wake};
-use crate::observe;
+use super::Wake;
+use super::context::{Effect, FaultContext, NO_SUCH_FAULT, NO_SUCH_NODE};
+use super::fault_limit::FaultLimiter;
 use crate::spec::plan::{Action, Kind};
 
 #[derive(Default)]
@@ -28,59 +30,60 @@ struct Roll {
     downtime: Duration,
 }
 
-impl Nemesis {
-    /// Begins a `stop` or a `rolling-restart`. The error says why nothing happens.
-    pub(super) fn stop_gracefully(
-        &mut self,
-        action: &Action,
-        mut nodes: Vec<NodeId>,
-        system: &mut dyn FaultTarget,
-    ) -> Result<String, String> {
-        nodes.retain(|node| !system.is_stopping(*node));
-        let Some((first, others)) = nodes.split_first() else {
-            return Err("nothing: there is no such node now".to_owned());
-        };
+impl GracefulStops {
+    /// Begins a `stop` or a `rolling-restart`.
+    pub(super) fn begin(&mut self, action: &Action, context: &FaultContext<'_>) -> Effect {
+        if context.system.capabilities().stops.is_none() {
+            return Err(NO_SUCH_FAULT.into());
+        }
+        let mut nodes = action.nodes();
+        nodes.retain(|node| !context.is_stopping(*node));
+        let (first, others) = nodes.split_first().ok_or(NO_SUCH_NODE)?;
         let downtime = action.lasts();
-        let names = Vec::from_iter(nodes.iter().map(NodeId::to_string)).join(" ");
+        let names = Sentence::join(&nodes, " ");
         if action.kind == Kind::Stop {
             for node in &nodes {
-                self.ask_to_stop(*node, downtime, system);
+                self.ask_to_stop(*node, downtime, context);
             }
-            return Ok(format!("stop {names} gracefully"));
+            return Ok(sentence!("stop {names} gracefully", names));
         }
-        if self.stops.roll.is_some() {
-            return Err("nothing: another rolling restart is under way".to_owned());
+        if self.roll.is_some() {
+            return Err("nothing: another rolling restart is under way".into());
         }
-        self.ask_to_stop(*first, downtime, system);
-        self.stops.roll =
-            Some(Roll { current: *first, remaining: others.iter().copied().collect(), downtime });
-        Ok(format!("restart {names} in turn"))
+        self.ask_to_stop(*first, downtime, context);
+        self.roll = Some(Roll { current: *first, remaining: others.iter().copied().collect(), downtime });
+        Ok(sentence!("restart {names} in turn", names))
     }
 
-    fn ask_to_stop(&mut self, node: NodeId, downtime: Duration, system: &mut dyn FaultTarget) {
-        self.stops.downtimes.insert(node, downtime);
-        observe::fault(&self.recorder, system.now(), &format!("stop {node} gracefully"));
-        system.begin_stop(node);
+    fn ask_to_stop(&mut self, node: NodeId, downtime: Duration, context: &FaultContext<'_>) {
+        self.downtimes.insert(node, downtime);
+        context.show(&sentence!("stop {node} gracefully", node));
+        context.system.capabilities().stops.expect("a system must keep its capabilities").begin_stop(node);
     }
 
     /// Takes a node down whose graceful stop has ended.
-    pub(super) fn finish_stop(&mut self, node: NodeId, system: &mut dyn FaultTarget) {
-        let _ = system.inject(&Fault::Kill(fault::Kill { node }));
-        let downtime = self.stops.downtimes[&node].min(self.quiet_from.since(system.now()));
-        system.wake_at(system.now() + downtime, Wake::Restart(node));
+    pub(super) fn finish(&self, node: NodeId, context: &mut FaultContext<'_>) {
+        let downtime =
+            self.downtimes.get(&node).expect("a node stops gracefully only if the nemesis asked it to");
+        context.kill(node);
+        let downtime = context.tail.from.since(context.now()).min(*downtime);
+        context.wake_at(context.now() + downtime, Wake::Restart(node));
     }
 
     /// Stops the next node of a rolling restart, if the last one is back.
-    pub(super) fn continue_roll(&mut self, system: &mut dyn FaultTarget) {
-        let is_back = |node| system.is_ready(node) || self.limiter.may_stay_down(node);
-        let Some(mut roll) = self.stops.roll.take_if(|roll| self.quiet || is_back(roll.current)) else {
-            return;
-        };
+    pub(super) fn continue_roll(&mut self, limiter: &FaultLimiter, context: &FaultContext<'_>) {
+        if context.tail.has_begun {
+            // No node stops once the faults have ended.
+            self.roll = None;
+        }
+        let is_ready = |node| context.system.capabilities().stops.is_some_and(|stops| stops.is_ready(node));
+        let is_back = |node| context.is_up(node) && is_ready(node) || limiter.may_stay_down(node);
+        let Some(mut roll) = self.roll.take_if(|roll| is_back(roll.current)) else { return };
         // A node that another fault has stopped restarts anyway.
-        roll.remaining.retain(|node| system.is_up(*node) && !system.is_stopping(*node));
-        if let Some(next) = roll.remaining.pop_front().filter(|_| !self.quiet) {
-            self.ask_to_stop(next, roll.downtime, system);
-            self.stops.roll = Some(Roll { current: next, ..roll });
+        roll.remaining.retain(|node| context.is_up(*node) && !context.is_stopping(*node));
+        if let Some(next) = roll.remaining.pop_front() {
+            self.ask_to_stop(next, roll.downtime, context);
+            self.roll = Some(Roll { current: next, ..roll });
         }
     }
 }

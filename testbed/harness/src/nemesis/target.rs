@@ -2,14 +2,14 @@
 
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::hash::Hash;
 use std::rc::Rc;
 
-use contract::{Control, Membership, NodeId, Seed, Time};
-use sim::Injected;
-use sim::code::StallRule;
+use contract::{NodeId, Seed, Time, WireSize};
 use sim::fault::Fault;
+use sim::{Injected, World};
 
-use crate::spec::plan::Kind;
+use super::Capabilities;
 
 /// The reason for a wake-up of the nemesis.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -80,81 +80,62 @@ pub struct Stop {
     pub corrupt: bool,
 }
 
-/// The nemesis's interface to the cluster and the world. `Ground` is another name for it.
-pub trait FaultTarget {
-    /// Simulated time.
+/// The time and the trace of a run. A [`World`] has both.
+pub trait Calendar {
+    /// The simulated time.
     fn now(&self) -> Time;
-    /// Asks to be woken.
+    /// Schedules a wake-up of the nemesis.
     fn wake_at(&self, at: Time, wake: Wake);
-    /// The leader of the latest epoch among the nodes that are up.
-    fn leader(&self) -> Option<NodeId>;
+    /// Writes an event of the nemesis into the trace and the digest.
+    fn note(&self, text: &str);
+}
+
+impl<M: Clone + Hash + WireSize> Calendar for World<M> {
+    fn now(&self) -> Time {
+        Self::now(self)
+    }
+
+    fn wake_at(&self, at: Time, wake: Wake) {
+        self.schedule(at, wake.encode());
+    }
+
+    fn note(&self, text: &str) {
+        Self::note(self, &[], || text.to_owned());
+    }
+}
+
+/// The nodes of a system, as the nemesis acts on them. These methods suffice for every fault of the world.
+pub trait Nodes {
+    /// The world that the nodes live in.
+    fn calendar(&self) -> &dyn Calendar;
+
     /// Whether a node is up.
     fn is_up(&self, node: NodeId) -> bool;
-    /// Whether a node is up, and is neither recovering its in-memory state nor about to lose it.
-    fn remembers(&self, node: NodeId) -> bool;
-    /// Whether a node is up, is still reading its log, and may not notice damage of this kind to it.
-    fn is_loading_log(&self, _node: NodeId, _damage: Kind) -> bool {
-        false
-    }
-    /// Whether a node refuses to start if it lost a file that it needs. It may then restart after that fault.
-    fn detects_lost_files(&self) -> bool {
-        false
-    }
-    /// Whether no group depends on these nodes any more. Only a system that places replicas is asked.
-    fn has_replaced(&self, _nodes: &[NodeId]) -> bool {
-        false
-    }
-    /// Whether faults must wait, because a node is being set up.
-    fn is_being_set_up(&self) -> bool {
-        false
-    }
-    /// Why a node stopped by itself, if it did.
-    fn stop(&self, node: NodeId) -> Option<Stop>;
-    /// Injects a fault, and describes its side effects.
+
+    /// Injects a fault, and describes the data that it destroyed. See [`inject`](crate::inject).
     fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>);
+
     /// Heals a fault.
     fn recover(&mut self, injected: Injected);
+
     /// Starts a node that is down.
     fn restart(&mut self, node: NodeId);
-    /// Switches a node to another version of its program at its next start. Returns the version's name, if there are
-    /// several.
-    fn upgrade(&mut self, _node: NodeId) -> Option<String> {
+
+    /// Draws from another seed from now on.
+    fn reseed(&mut self, seed: Seed);
+
+    /// Why a node stopped by itself, if it did.
+    fn stop(&self, _node: NodeId) -> Option<Stop> {
         None
     }
-    /// Asks a node to end its processes. It then reports that it has [stopped](Self::stop).
-    fn begin_stop(&mut self, _node: NodeId) {}
-    /// Whether a node has been [asked to stop](Self::begin_stop) since its last start.
-    fn is_stopping(&self, _node: NodeId) -> bool {
-        false
+
+    /// The leader of the latest epoch among the nodes that are up.
+    fn leader(&self) -> Option<NodeId> {
+        None
     }
-    /// Whether a node has become ready again since it was asked to stop. The system raises an alarm at that moment.
-    fn is_ready(&self, node: NodeId) -> bool {
-        self.is_up(node)
+
+    /// The further faults that the system can take.
+    fn capabilities(&self) -> Capabilities<'_> {
+        Capabilities::default()
     }
-    /// Starts the operator's command with this name on a node that is up.
-    fn operate(&mut self, _node: NodeId, _operator: &str) {}
-    /// Whether that command is running on any node.
-    fn is_operating(&self, _operator: &str) -> bool {
-        false
-    }
-    /// Lets the threads of a node stall by a rule, also after a restart. `key` decides the rule's draws.
-    fn begin_stalls(&mut self, _node: NodeId, _id: u32, _rule: &StallRule, _key: u64) {}
-    /// Ends the rule with this id.
-    fn end_stalls(&mut self, _node: NodeId, _id: u32) {}
-    /// The paths on a node's disk, if faults can be [confined](Self::confine_damage) to some.
-    fn paths(&self, _node: NodeId) -> Vec<Rc<str>> {
-        Vec::new()
-    }
-    /// See [`World::confine_damage`](sim::World::confine_damage).
-    fn confine_damage(&mut self, _node: NodeId, _paths: Option<Vec<Rc<str>>>) {}
-    /// The leader's membership, or the initial one if there is no leader.
-    fn membership(&self) -> Membership;
-    /// The memberships that a change goes through if a node is asked for it now: the last is `to`.
-    fn steps(&self, node: NodeId, to: &Membership) -> Vec<Membership>;
-    /// Sends an operator's request to a node. The request is lost if the node is down.
-    fn control(&mut self, node: NodeId, control: Control);
-    /// Draws from another seed from now on.
-    fn reseed(&mut self, _seed: Seed) {}
-    /// Writes an event of the nemesis into trace and digest.
-    fn note(&self, text: &str);
 }

@@ -1,4 +1,4 @@
-//! Faults that wait for a system call of a command.
+//! Faults that wait for a system call of a node.
 //!
 //! A crash at a random time nearly always falls into a pause or into the sync of a commit. Most bugs of recovery lie between
 //! two rare calls, a few microseconds apart (Pillai and others, "All File Systems Are Not Created Equal", OSDI 2014).
@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use contract::NodeId;
 use sim::fault::FileCall;
 use sim::rng::philox;
+use timeline::{Sentence, sentence};
 
 use crate::spec::plan::{AwaitedCall, Kind};
 
@@ -40,8 +41,8 @@ type Shape = (FileCall, String);
 #[derive(Default)]
 pub struct CallTraps {
     waiting: Vec<Trap>,
-    /// The call that has sprung each trap, in words.
-    sprung: BTreeMap<u32, String>,
+    /// The call that has sprung each trap.
+    sprung: BTreeMap<u32, Sentence>,
     latest: BTreeMap<(NodeId, i32), Shape>,
     counts: BTreeMap<(NodeId, Option<Shape>, Shape), u64>,
     calls: u64,
@@ -52,7 +53,7 @@ impl CallTraps {
         self.waiting.push(trap);
     }
 
-    pub(super) fn take_sprung(&mut self, fault: u32) -> Option<String> {
+    pub(super) fn take_sprung(&mut self, fault: u32) -> Option<Sentence> {
         self.sprung.remove(&fault)
     }
 
@@ -61,14 +62,15 @@ impl CallTraps {
         let shape = (call, without_numbers(path));
         let previous = self.latest.insert((node, thread), shape.clone());
         let count = self.counts.entry((node, previous, shape)).or_default();
-        (*count, self.calls) = (*count + 1, self.calls + 1);
+        *count += 1;
+        self.calls += 1;
         let position = self.waiting.iter().position(|trap| {
             (trap.nodes.is_empty() || trap.nodes.contains(&node))
                 && trap.call.admits(trap.kind, call)
                 && (trap.call != AwaitedCall::Rare || is_drawn(trap.key, self.calls, *count))
         })?;
         let fault = self.waiting.remove(position).fault;
-        self.sprung.insert(fault, format!("before {node}'s {call} of {path}"));
+        self.sprung.insert(fault, sentence!("before {node}'s {call} of {path}", node));
         Some(fault)
     }
 }
@@ -96,7 +98,10 @@ mod tests {
             [(2, FileCall::Rename), (1, FileCall::Write), (1, FileCall::Rename), (1, FileCall::Rename)];
         let sprung = calls.map(|(node, call)| traps.on_call(NodeId(node), 1, call, "/data/CURRENT"));
         assert_eq!(sprung, [None, None, Some(7), None]);
-        assert_eq!(traps.take_sprung(7).as_deref(), Some("before n1's rename of /data/CURRENT"));
+        assert_eq!(
+            traps.take_sprung(7).map(|it| it.to_string()).as_deref(),
+            Some("before n1's rename of /data/CURRENT")
+        );
     }
 
     #[test]

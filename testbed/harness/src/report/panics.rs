@@ -38,7 +38,8 @@ impl Caught {
         self.violation_by(who.map(Sentence::from), at).with_machine(who)
     }
 
-    fn violation_by(&self, who: Option<Sentence>, at: Time) -> Violation {
+    /// Like [`violation`](Self::violation), with any words for the code that ran.
+    pub fn violation_by(&self, who: Option<Sentence>, at: Time) -> Violation {
         let Self { message, place } = self;
         let statement = sentence!(
             "{who}at {at}: an assertion of the code under test failed at {place}: {message}",

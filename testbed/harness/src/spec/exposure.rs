@@ -13,6 +13,10 @@ use super::{RunSpec, SparedPart};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct FaultDetails {
+    /// The name of its kind, if that is one of the system's [own](crate::nemesis::OwnFaults). [`Kind`] gains no variants,
+    /// so the action of such a fault has the kind `operator`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub own_kind: Option<String>,
     /// The only nodes that it may strike.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub among: Option<Vec<NodeId>>,
@@ -94,13 +98,18 @@ impl Exposure {
 
     /// The nodes that a fault with this name may strike, in order.
     pub fn candidates(&self, name: &str, kind: Kind) -> Vec<NodeId> {
-        let among = self.details(name).and_then(|details| details.among.as_ref());
+        let details = self.details(name);
+        let among = details.and_then(|details| details.among.as_ref());
+        let is_own = details.is_some_and(|details| details.own_kind.is_some());
+        // An operator's command breaks nothing, so it runs on a spared service too.
+        let is_harmless = kind == Kind::Operator && !is_own;
+        let part = if kind.is_of_network() { SparedPart::Network } else { SparedPart::Machine };
         let mut nodes = Vec::from_iter((1..=self.nodes).map(NodeId));
         nodes.retain(|node| among.is_none_or(|among| among.contains(node)));
-        // An operator's command breaks nothing, so it runs on a spared service too.
-        nodes.retain(|node| kind == Kind::Operator || !self.spared.contains(node));
-        nodes.retain(|node| kind.is_of_network() || self.spared_machine != Some(*node));
-        nodes.retain(|node| self.spared_parts.get(node).is_none_or(|part| !part.covers(kind)));
+        nodes.retain(|node| part == SparedPart::Network || self.spared_machine != Some(*node));
+        if !is_harmless {
+            nodes.retain(|node| !self.spared.contains(node) && self.spared_parts.get(node) != Some(&part));
+        }
         nodes
     }
 

@@ -5,7 +5,7 @@
 use contract::{Membership, NodeId};
 use timeline::NodeNames;
 
-use super::{CommandSpec, RunSpec, ServiceSpec, TestSpec};
+use super::{ClientProtocol, CommandSpec, RunSpec, ServiceSpec, TestSpec};
 
 impl CommandSpec {
     /// Each service with its nodes.
@@ -57,6 +57,15 @@ impl RunSpec {
     /// The names of the nodes.
     pub fn node_names(&self) -> NodeNames {
         self.system.commands.as_ref().map(|commands| commands.node_names()).unwrap_or_default()
+    }
+
+    /// The wire protocol of the clients. `None` if the system brings clients of its own.
+    pub(crate) fn wire_protocol(&self) -> Option<ClientProtocol> {
+        self.system.commands.as_ref().map(|commands| commands.client.speaks)
+    }
+
+    pub(crate) fn speaks(&self, protocol: ClientProtocol) -> bool {
+        self.wire_protocol() == Some(protocol)
     }
 
     /// The nodes that clients talk to, in order.

@@ -6,7 +6,7 @@ use contract::placement::{REPLICAS, server_of};
 use contract::{GroupId, Membership, NodeId, Replica, Role};
 use node::inventory::replica_prefix;
 use run::measure::{Gauges, PlacementCensus};
-use run::nemesis::FaultTarget;
+use run::nemesis::Requests;
 
 use super::{ProtocolCluster, Server};
 use crate::service::first_layout;
@@ -15,7 +15,7 @@ impl<R: Replica> ProtocolCluster<R> {
     pub(super) fn gauges(&self) -> Gauges {
         let up = (1..).map(NodeId).zip(&self.servers);
         let up: Vec<_> = up.filter_map(|(node, server)| Some((node, server.as_ref()?))).collect();
-        let membership = FaultTarget::membership(self);
+        let membership = self.membership();
         let mut gauges = Gauges { voters: membership.voters.len() as u64, ..Gauges::default() };
         for (group, watch) in (0..).map(GroupId).zip(self.watches.all().iter()) {
             let (mut least, mut most) = (u64::MAX, 0);

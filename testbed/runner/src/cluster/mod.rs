@@ -3,29 +3,27 @@
 mod census;
 mod evidence;
 mod factory;
+mod faults;
 mod tail;
 
 use std::rc::Rc;
 
-use contract::{
-    Address, Control, FailureModel, FsError, GroupId, Membership, NodeId, OpId, Packet, ProtocolOptions,
-    Replica, Role, Seed, Time,
-};
-use node::{HostError, HostStats};
+use contract::{Address, FailureModel, GroupId, NodeId, Packet, ProtocolOptions, Replica, Role};
+use node::HostStats;
 use protocols::any::{self, AnyReplica};
 use run::audit::AuditCheck;
 use run::limit::{Ask, Unfinished};
 use run::measure::Sample;
-use run::nemesis::{FaultTarget, Nemesis, SharedAlarms, Stop, Wake};
+use run::nemesis::{Nemesis, Nodes, Requests, SharedAlarms, Wake};
 use run::panics::Caught;
-use run::plan::{Event as NodeEvent, Kind};
+use run::plan::Event as NodeEvent;
 use run::records::{Records, SharedRecords};
-use run::report::{Ending, FindingKind, Storage, Violation};
+use run::report::{Ending, Fact, FindingKind, Storage, Violation};
 use run::stability::{self, Connectivity};
 use run::watch::{Seen, Step, StepEffect, Watch};
-use run::{Harness, RunContext, RunResult, RunSpec, SystemUnderTest, inject, node_taken_down};
-use sim::fault::Fault;
-use sim::{Event, Injected, SimEnv, World};
+use run::{Harness, Laggard, Recovery, Remains, RunContext, RunResult, RunSpec, System, SystemProfile};
+use sim::{Event, SimEnv, World};
+use timeline::{Sentence, sentence};
 
 use self::factory::{ServerFactory, WatchFactory, Watches};
 use self::tail::QuietTail;
@@ -67,7 +65,7 @@ struct ProtocolCluster<R: Replica> {
     /// Whether a finding names the message that broke an invariant. That costs a copy of every message.
     names_input: bool,
     /// That message and its sender.
-    input: Option<String>,
+    input: Option<Sentence>,
     records: SharedRecords,
 }
 
@@ -83,14 +81,18 @@ impl<R: Replica> ProtocolCluster<R> {
         let had_no_finding = self.ending().is_none();
         server.on_packet(from, message.clone());
         if had_no_finding && self.ending().as_ref().is_some_and(is_about_input) {
-            self.input = Some(format!("; {from} sent it: {message}"));
+            self.input = Some(sentence!("; {from} sent it: {message}", from));
         }
     }
 
     #[cold]
     fn ending_of(&self, watch: &Watch<R>) -> Option<Ending> {
         let mut violation = watch.violation()?;
-        violation.message.extend(self.input.clone());
+        if let Some(input) = &self.input {
+            let mut statement = violation.account().statement;
+            statement.push(input);
+            violation.restate(statement);
+        }
         Some(Ending::Violation(violation))
     }
 
@@ -117,15 +119,13 @@ impl<R: Replica> ProtocolCluster<R> {
     }
 }
 
-impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
+impl<R: Replica> System for ProtocolCluster<R> {
     type Message = PacketOf<R>;
 
-    fn failure_model(&self) -> FailureModel {
-        self.failure_model
-    }
-
-    fn clock_drift_bound(&self) -> Option<u32> {
-        self.factory.options.clock_drift_bound()
+    fn profile(&self) -> SystemProfile {
+        let mut profile = SystemProfile::new(self.failure_model);
+        profile.clock_drift_bound = self.factory.options.clock_drift_bound();
+        profile
     }
 
     fn start(&mut self) {
@@ -204,7 +204,7 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
             let targets = || self.watches.all().iter().map(|watch| watch.highest_applied()).collect();
             self.tail.targets.get_or_insert_with(targets);
         }
-        let members = FaultTarget::membership(self);
+        let members = self.membership();
         let reaches = |from: NodeId, to: NodeId| !self.world.is_cut(from, to);
         self.minority.update_links(self.spec.world.nodes, &members, reaches);
         if self.must_be_stable {
@@ -253,18 +253,36 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
         engines.live_bytes = self.watches.all().iter().map(|watch| watch.live_bytes()).sum();
     }
 
-    fn describe_nodes(&self) -> Vec<String> {
+    fn recovery(&self) -> Option<&dyn Recovery> {
+        Some(self)
+    }
+
+    fn close(&mut self) {
+        self.watches.close();
+    }
+
+    fn violation_of_panic(&self, panic: &Caught) -> Violation {
+        panic.violation(self.world.acting(), self.world.now())
+    }
+
+    fn remains(&self, records: &Records) -> Remains {
+        let mut remains = Remains::default();
+        remains.order = self.watches.of(GroupId(0)).take_order(records);
+        remains.facts =
+            self.watches.all().iter().flat_map(|watch| watch.lost_writes()).map(Fact::from).collect();
+        remains
+    }
+}
+
+impl<R: Replica> Recovery for ProtocolCluster<R> {
+    fn describe_nodes(&self) -> Vec<Sentence> {
         let states =
             if self.spec.placement.is_some() { self.describe_groups() } else { self.describe_servers() };
-        self.tail.describe_refusals().chain(states).collect()
+        self.tail.describe_refusals().chain(states).map(Sentence::from).collect()
     }
 
-    fn laggard(&self) -> Option<String> {
-        Some(self.first_laggard()?.description)
-    }
-
-    fn lagging_node(&self) -> Option<NodeId> {
-        self.first_laggard()?.node
+    fn laggard(&self) -> Option<Laggard> {
+        self.first_laggard().map(|laggard| Laggard::new(laggard.description, laggard.node))
     }
 
     fn owes_progress(&self) -> bool {
@@ -285,136 +303,6 @@ impl<R: Replica> SystemUnderTest for ProtocolCluster<R> {
             || self.factory.options.ignores_outsiders()
             || !(0..self.watches.all().len() as u32).map(GroupId).any(is_disrupted)
     }
-
-    fn close(&mut self) {
-        self.watches.close();
-    }
-
-    fn violation_of_panic(&self, panic: &Caught) -> Violation {
-        let who = self.world.acting();
-        let finding = panic.finding(who.map(|who| who.to_string()), self.world.now());
-        Violation::from(finding).with_machine(who)
-    }
-
-    fn lost_writes(&self) -> Vec<String> {
-        self.watches.all().iter().flat_map(|watch| watch.lost_writes()).collect()
-    }
-
-    fn operation_order(&self, records: &Records) -> Vec<OpId> {
-        self.watches.of(GroupId(0)).take_order(records)
-    }
-}
-
-impl<R: Replica> FaultTarget for ProtocolCluster<R> {
-    fn now(&self) -> Time {
-        self.world.now()
-    }
-
-    fn wake_at(&self, at: Time, wake: Wake) {
-        self.world.schedule(at, wake.encode());
-    }
-
-    fn leader(&self) -> Option<NodeId> {
-        self.leader_of(GroupId(0))
-    }
-
-    fn is_up(&self, node: NodeId) -> bool {
-        self.servers[node.slot()].is_some()
-    }
-
-    fn remembers(&self, node: NodeId) -> bool {
-        let server = self.servers[node.slot()].as_ref();
-        let Some(server) = server else { return false };
-        let recovered = server.views().filter(|(_, view)| view.role != Role::Recovering);
-        // A disk error stops the server, even if the request outlasts its fault.
-        recovered.count() == self.watches.all().len() && !self.world.awaits_disk_error(node)
-    }
-
-    fn is_loading_log(&self, node: NodeId, damage: Kind) -> bool {
-        // A flipped bit in a log's last records looks like a torn write. Other faults give an error, or strike later writes.
-        self.spec.spares_recovery
-            && damage == Kind::BitRot
-            && self.servers[node.slot()].as_ref().is_some_and(Server::is_loading)
-    }
-
-    fn stop(&self, node: NodeId) -> Option<Stop> {
-        let failure = self.servers[node.slot()].as_ref()?.failure()?;
-        // A lost file stays lost, so a reboot would not help.
-        let lost_a_file =
-            self.detects_lost_files() && matches!(failure, HostError::Fs(FsError::NotFound { .. }));
-        Some(Stop { why: failure.to_string(), corrupt: failure.is_corruption() || lost_a_file })
-    }
-
-    fn has_replaced(&self, nodes: &[NodeId]) -> bool {
-        !nodes.iter().any(|node| self.is_up(*node) || self.is_member(*node))
-            && self.census().under_replicated == 0
-    }
-
-    fn detects_lost_files(&self) -> bool {
-        self.spec.engine.lists_files
-    }
-
-    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
-        let down = node_taken_down(fault);
-        if let Some(server) = down.and_then(|node| self.servers[node.slot()].take()) {
-            self.past += server.stats();
-            self.past_write_stalls += server.write_stalls();
-        }
-        let struck = inject(&self.world, fault);
-        if let Some(node) = down {
-            self.watches.all().iter().for_each(|watch| watch.went_down(node));
-            self.sql.iter_mut().for_each(|sql| sql.stop_server(node));
-        }
-        struck
-    }
-
-    fn recover(&mut self, injected: Injected) {
-        if let Some(node) = self.world.recover(injected) {
-            self.start_server(node);
-        }
-    }
-
-    fn restart(&mut self, node: NodeId) {
-        self.world.restart(node);
-        self.start_server(node);
-    }
-
-    fn membership(&self) -> Membership {
-        // Placed groups have no membership in common, so all servers count.
-        let leader = FaultTarget::leader(self).filter(|_| self.spec.placement.is_none());
-        let leader = leader.and_then(|node| self.servers[node.slot()].as_ref());
-        let known = leader.and_then(|leader| leader.membership(GroupId(0)));
-        known.unwrap_or_else(|| self.spec.founders())
-    }
-
-    fn steps(&self, node: NodeId, to: &Membership) -> Vec<Membership> {
-        // A placed server ignores the request.
-        if self.spec.placement.is_some() {
-            return Vec::new();
-        }
-        // An earlier membership change may have failed in some groups, so plan the change separately from each
-        // group's current membership.
-        let others = (1..self.watches.all().len() as u32).map(GroupId);
-        let others = others.filter_map(|group| self.servers[node.slot()].as_ref()?.membership(group));
-        let starts = [FaultTarget::membership(self)].into_iter().chain(others);
-        starts.flat_map(|from| self.factory.options.steps(node, &from, to)).collect()
-    }
-
-    fn control(&mut self, node: NodeId, control: Control) {
-        // Reset the stability monitor: a requested election must not count as instability.
-        self.watches.of(GroupId(0)).set_connectivity(Connectivity::default());
-        if let Some(server) = &self.servers[node.slot()] {
-            server.control(&control);
-        }
-    }
-
-    fn reseed(&mut self, seed: Seed) {
-        self.world.reseed(seed);
-    }
-
-    fn note(&self, text: &str) {
-        self.world.note(&[], || text.to_owned());
-    }
 }
 
 /// [`run()`] with one of this project's protocols. All of them share one compiled copy of the cluster.
@@ -430,7 +318,7 @@ pub fn run_built_in(
     run::<AnyReplica>(spec, protocol, context, exceeded)
 }
 
-/// Carries out a run with the servers of a protocol. [`Harness::run`] says when `exceeded` is polled.
+/// Carries out a run with the servers of a protocol. [`Harness::run_system`] says when `exceeded` is polled.
 ///
 /// # Errors
 /// If a limit was reached.
@@ -555,7 +443,7 @@ fn run_once<R: Replica>(
         retries_are_safe: profile.retries_are_safe,
         records: Rc::clone(&harness.records),
     };
-    let mut result = harness.run(cluster, exceeded)?;
+    let mut result = harness.run_system(cluster, exceeded)?;
     if let Some(violation) = result.ending.violation() {
         result.add_evidence(evidence::of(violation, &watches, monitor.as_deref()));
     }

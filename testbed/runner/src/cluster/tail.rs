@@ -2,7 +2,7 @@
 
 use contract::{GroupId, Index, NodeId, Rejection, Replica, Time};
 use run::audit::AuditCheck;
-use run::nemesis::FaultTarget;
+use run::nemesis::{Nodes, Requests};
 
 use super::ProtocolCluster;
 
@@ -115,14 +115,13 @@ impl<R: Replica> ProtocolCluster<R> {
             };
             lines.push(format!("{node} is {state}"));
         }
-        let membership = FaultTarget::membership(self);
+        let membership = self.membership();
         let is_up =
             |node: NodeId| self.servers[node.slot()].as_ref().is_some_and(|s| s.view(GroupId(0)).is_some());
         let whether = if membership.is_quorum(is_up) { "a quorum" } else { "no quorum" };
         let nodes = self.servers.len();
         lines.push(format!("{up} of {nodes} nodes are up, {whether} of those who vote: {membership}"));
-        let leader =
-            FaultTarget::leader(self).map_or("nobody leads".to_owned(), |node| format!("{node} leads"));
+        let leader = self.leader().map_or("nobody leads".to_owned(), |node| format!("{node} leads"));
         lines.push(format!("{leader}, after {} elections", self.seen().elections));
         let others = (1..self.watches.all().len() as u32).map(GroupId);
         lines.extend(others.map(|group| match self.leader_of(group) {

@@ -1,14 +1,18 @@
 //! Reads the records that Antithesis's SDKs write. The format is their protocol 1.1.0 (`assertions.py` and
 //! `_assertinfo.py` of the Python SDK 0.4.0).
 
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
+use std::rc::Rc;
 
 use contract::Address;
 use serde::Deserialize;
 use serde_json::Value;
+use timeline::sentence;
 
-use super::deployment::Deployment;
-use harness::report::{Ending, PropertyKind, Violation, lasting};
+use super::lifecycle::Lifecycle;
+use super::output::OutputLog;
+use harness::report::{Ending, Properties, PropertyKind, Violation, lasting};
 use harness::text::{shown, shown_up_to};
 
 const RECORD_BYTES_MAX: usize = 1 << 20;
@@ -97,7 +101,29 @@ impl RecordBuffers {
     }
 }
 
-impl Deployment {
+/// The properties of a run: the guests' assertions, and the results of the test's and the operator's commands.
+pub(crate) struct Assertions {
+    lifecycle: Rc<Lifecycle>,
+    output: Rc<OutputLog>,
+    pub(crate) properties: RefCell<Properties>,
+    are_evaluated: Cell<bool>,
+}
+
+impl Assertions {
+    pub(super) fn new(lifecycle: &Rc<Lifecycle>, output: &Rc<OutputLog>) -> Self {
+        Self {
+            lifecycle: Rc::clone(lifecycle),
+            output: Rc::clone(output),
+            properties: RefCell::default(),
+            are_evaluated: Cell::new(false),
+        }
+    }
+
+    /// Whether a guest has evaluated an assertion.
+    pub(crate) fn are_evaluated(&self) -> bool {
+        self.are_evaluated.get()
+    }
+
     /// Takes a process's write to the file of the SDKs.
     pub(super) fn read_sdk_output(
         &self,
@@ -108,10 +134,10 @@ impl Deployment {
     ) {
         let read = |record: Value| match record.get(ASSERTION_KEY) {
             Some(fields) => self.read_assertion(machine, fields),
-            None if record[SETUP_KEY]["status"] == "complete" && self.awaits_setup_complete() => {
-                self.output.mark(self.now(), machine, "completes the setup".to_owned());
+            None if record[SETUP_KEY]["status"] == "complete" && self.lifecycle.awaits_setup_complete() => {
+                self.lifecycle.control.mark(machine, "completes the setup");
                 self.lifecycle.is_setup_complete.set(true);
-                self.announce();
+                self.lifecycle.announce();
                 Ok(())
             }
             None => Ok(()),
@@ -119,8 +145,10 @@ impl Deployment {
         if let Err(why) =
             buffers.complete(process, bytes).and_then(|records| records.into_iter().try_for_each(read))
         {
-            let name = self.expander.names.of(machine);
-            self.end(Ending::BadInput(format!("{name} wrote an invalid record to sdk.jsonl: {why}")));
+            let name = self.lifecycle.expander.names.of(machine);
+            self.lifecycle
+                .control
+                .end(Ending::BadInput(format!("{name} wrote an invalid record to sdk.jsonl: {why}")));
         }
     }
 
@@ -128,8 +156,8 @@ impl Deployment {
         let assertion = Assertion::deserialize(fields).map_err(|error| error.to_string())?;
         let name = shown(assertion.id.as_ref().or(assertion.message.as_ref()).ok_or("missing field `id`")?);
         let kind = assertion.kind();
-        self.report.borrow_mut().properties.declare(&name, kind);
-        if self.report.borrow().properties.len() > PROPERTIES_MAX {
+        self.properties.borrow_mut().declare(&name, kind);
+        if self.properties.borrow().len() > PROPERTIES_MAX {
             return Err(format!(
                 "there are more than {PROPERTIES_MAX} assertions; put data into their details"
             ));
@@ -137,23 +165,23 @@ impl Deployment {
         if !assertion.hit {
             return Ok(());
         }
-        self.has_asserted.set(true);
+        self.are_evaluated.set(true);
         self.evaluate(&name, kind, assertion.condition);
         if kind.is_violated_by(assertion.condition) {
             let how = if kind == PropertyKind::Unreachable { "was reached" } else { "is false" };
-            let message = format!("`{name}` {how} on {}", self.expander.names.of(machine));
+            let message = sentence!("`{name}` {how} on {machine}", machine);
             let mut violation =
-                Violation::new("property", message).with_shape(name).with_machine(Some(machine));
-            violation.evidence = assertion.evidence();
+                Violation::stating("property", message).with_shape(name).with_machine(Some(machine));
+            violation.add_all(assertion.evidence());
             self.output.add_last_lines(machine, &mut violation);
-            self.fail(machine, violation);
+            self.lifecycle.control.fail(machine, violation);
         }
         Ok(())
     }
 
     /// Records a result of a property. One that must occur is a situation, so hunts look for it.
     pub(crate) fn evaluate(&self, name: &str, kind: PropertyKind, is_true: bool) {
-        self.report.borrow_mut().properties.evaluate(name, kind, is_true);
+        self.properties.borrow_mut().evaluate(name, kind, is_true);
         if kind == PropertyKind::Reachable || kind == PropertyKind::Sometimes && is_true {
             program::sometimes(lasting(name));
         }

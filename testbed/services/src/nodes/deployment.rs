@@ -1,60 +1,58 @@
 //! The state of a run's services that outlives the crashes of their nodes.
 
-use std::cell::{Cell, RefCell, RefMut};
+use std::cell::{RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 use std::path::Path;
 use std::rc::{Rc, Weak};
 
-use contract::{Address, NodeId, Time};
+use contract::{NodeId, Time};
+use harness::nemesis::CallTraps;
+use harness::report::GuestReport;
+use harness::spec::RunSpec;
 use process::{Container, Exit, Linux, MappedFiles};
 use program::Packet;
+use sim::World;
 use sim::code::{BusyLoop, FunctionCoverage};
 use sim::config::WorldSettings;
-use sim::{DiskEntry, World};
 use timeline::Recorder;
 
+use super::assertions::Assertions;
 use super::containers;
-use super::errands::Errand;
+use super::control::RunControl;
+use super::errands::Errands;
 use super::expansion::Expander;
 use super::gaps::GapLog;
-use super::lifecycle::{Lifecycle, NodeStatus};
+use super::lifecycle::Lifecycle;
 use super::output::OutputLog;
 use super::rehearsal_cache::Rehearsals;
 use super::stalls::StallLog;
 use super::writes::WriteLedger;
-use harness::nemesis::{CallTraps, Wake};
-use harness::report::limit::{Exceeded, Unfinished};
-use harness::report::{Ending, GuestReport, Violation};
-use harness::spec::RunSpec;
 
+/// Holds the parts that the machines of a run share. Each part has one job, and the file with its name.
 pub(crate) struct Deployment {
-    pub(crate) expander: Expander,
+    pub(crate) control: Rc<RunControl>,
+    pub(crate) expander: Rc<Expander>,
+    pub(crate) lifecycle: Rc<Lifecycle>,
+    pub(crate) output: Rc<OutputLog>,
+    pub(crate) assertions: Assertions,
+    pub(crate) errands: Errands,
+    pub(crate) stalls: StallLog,
+    pub(crate) writes: RefCell<WriteLedger>,
     /// The error names an image that cannot be read.
     pub(crate) containers: Result<BTreeMap<NodeId, Container>, String>,
-    /// The world's tasks hold this value. A strong reference would keep them, and their processes, alive for ever.
-    pub(crate) world: Weak<World<Packet>>,
     pub(crate) traps: Rc<RefCell<CallTraps>>,
     pub(crate) settings: WorldSettings,
-    pub(crate) has_start_up: bool,
-    pub(crate) lifecycle: Lifecycle,
     pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,
     /// Each serves only its node's first boot. A node with a wiped disk must not get its old identity back.
     pub(crate) rehearsals: RefCell<Rehearsals>,
-    pub(crate) output: OutputLog,
-    pub(crate) writes: RefCell<WriteLedger>,
-    pub(crate) stalls: RefCell<StallLog>,
-    /// See [`RunSpec::busy_loops`](harness::RunSpec::busy_loops).
+    /// See [`RunSpec::busy_loops`].
     pub(crate) busy_loops: Vec<BusyLoop>,
     /// The loop that has ended the run, if a further run may get past it.
     pub(crate) new_loop: RefCell<Option<BusyLoop>>,
     /// See [`RunContext::functions`](harness::RunContext::functions).
     pub(crate) functions: Option<FunctionCoverage>,
     pub(crate) report: RefCell<GuestReport>,
-    /// Whether a guest has evaluated an assertion.
-    pub(crate) has_asserted: Cell<bool>,
-    /// The first reason to end the run before its time.
-    pub(crate) ending: RefCell<Option<Ending>>,
 }
 
 #[derive(Default)]
@@ -71,37 +69,40 @@ pub(crate) struct NodeState {
     pub(crate) disk_errors: u64,
     /// The syncs that it has completed.
     pub(super) syncs: u64,
-    pub(crate) status: NodeStatus,
-    pub(super) errands: Vec<Weak<Errand>>,
 }
 
 impl Deployment {
-    pub(crate) fn new(spec: &RunSpec, world: &Rc<World<Packet>>, recorder: &Recorder) -> Self {
+    /// `keeps_output` says whether the report gets every line that a machine prints.
+    pub(crate) fn new(
+        spec: &RunSpec,
+        world: &Rc<World<Packet>>,
+        recorder: &Recorder,
+        keeps_output: bool,
+    ) -> Self {
         let commands = spec.system.commands.as_deref().expect("a deployment needs a spec with commands");
+        let control = Rc::new(RunControl::new(world, commands.node_names(), recorder.clone()));
+        let expander = Rc::new(Expander::new(spec, commands));
+        let lifecycle = Rc::new(Lifecycle::new(&control, &expander, spec.has_start_up()));
+        let output = Rc::new(OutputLog::new(&lifecycle, keeps_output));
         Self {
-            expander: Expander::new(spec, commands),
+            assertions: Assertions::new(&lifecycle, &output),
+            errands: Errands::new(&lifecycle),
+            stalls: StallLog::new(&control),
+            writes: RefCell::new(WriteLedger::new(spec, recorder.clone())),
             containers: containers::of_run(commands),
-            world: Rc::downgrade(world),
             traps: Rc::default(),
             settings: spec.settings.clone(),
-            has_start_up: spec.has_start_up(),
-            lifecycle: Lifecycle::new(spec.has_start_up()),
             nodes: RefCell::default(),
             rehearsals: RefCell::default(),
-            output: OutputLog::new(commands, recorder.clone()),
-            writes: RefCell::new(WriteLedger::new(spec, recorder.clone())),
-            stalls: RefCell::default(),
             busy_loops: spec.busy_loops.clone(),
             new_loop: RefCell::default(),
             functions: None,
             report: RefCell::default(),
-            has_asserted: Cell::new(false),
-            ending: RefCell::default(),
+            control,
+            expander,
+            lifecycle,
+            output,
         }
-    }
-
-    pub(crate) fn now(&self) -> Time {
-        self.world.upgrade().map_or(Time::ZERO, |world| world.now())
     }
 
     pub(crate) fn node(&self, node: NodeId) -> RefMut<'_, NodeState> {
@@ -113,54 +114,21 @@ impl Deployment {
         !self.node(node).is_set_up && self.expander.service(node).has_set_up()
     }
 
-    /// Makes the harness look at the run. It does that only after an event, and a system call is none.
-    pub(super) fn alert(&self) {
-        self.wake_nemesis(Wake::Alarm);
-    }
-
-    pub(super) fn wake_nemesis(&self, wake: Wake) {
-        if let Some(world) = self.world.upgrade() {
-            world.schedule(world.now(), wake.encode());
-        }
-    }
-
-    pub(crate) fn end(&self, ending: Ending) {
-        self.ending.borrow_mut().get_or_insert(ending);
-        self.alert();
-    }
-
-    /// Ends the run with a violation that a machine has just shown. A story then ends there.
-    pub(crate) fn fail(&self, machine: Address, violation: Violation) {
-        if self.ending.borrow().is_none() {
-            self.output.mark(self.now(), machine, format!("fails: {}", violation.message));
-        }
-        self.end(Ending::Violation(violation));
-    }
-
-    pub(super) fn end_at_limit(&self, limit: Exceeded) {
-        self.end(Ending::Limit(Unfinished::during(limit, self.now())));
-    }
-
-    fn disk(&self, node: NodeId) -> Vec<DiskEntry> {
-        self.world.upgrade().expect("faults strike only while the world exists").disk_entries(node)
-    }
-
     pub(crate) fn before_down(&self, node: NodeId) {
         let linux = self.node(node).linux.upgrade();
         if let Some(linux) = linux {
             linux.collect_stores();
         }
-        self.writes.borrow_mut().before_down(node, &self.disk(node));
+        self.writes.borrow_mut().before_down(node, &self.control.disk(node));
     }
 
     pub(crate) fn after_down(&self, node: NodeId, lost_power: bool) {
-        self.writes.borrow_mut().after_down(node, self.now(), lost_power, &self.disk(node));
-        self.stalls.borrow_mut().after_down(node, self.now());
+        self.writes.borrow_mut().after_down(node, self.control.now(), lost_power, &self.control.disk(node));
+        self.stalls.after_down(node);
+        self.lifecycle.after_down(node);
         let mut state = self.node(node);
         state.exit = None;
         state.disk_errors = 0;
-        state.status.stop_running();
-        state.status.is_stopping = false;
         if lost_power {
             state.mapped = MappedFiles::default();
         }

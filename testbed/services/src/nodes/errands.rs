@@ -1,6 +1,7 @@
 //! Lets a task of one machine run work on another. That work pauses and crashes with the other machine.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::rc::{Rc, Weak};
 
@@ -9,12 +10,12 @@ use futures::future::{LocalBoxFuture, select};
 use process::Changes;
 use program::spawn;
 
-use super::deployment::Deployment;
+use super::lifecycle::Lifecycle;
 use super::machine::GuestMachine;
 
 type Work = Box<dyn FnOnce(GuestMachine) -> LocalBoxFuture<'static, ()>>;
 
-pub(super) struct Errand {
+struct Errand {
     work: Cell<Option<Work>>,
     is_over: Cell<bool>,
     changes: Changes,
@@ -36,24 +37,34 @@ impl Drop for Party {
     }
 }
 
-impl Deployment {
+/// The errands that wait for each node.
+pub(crate) struct Errands {
+    lifecycle: Rc<Lifecycle>,
+    waiting: RefCell<BTreeMap<NodeId, Vec<Weak<Errand>>>>,
+}
+
+impl Errands {
+    pub(super) fn new(lifecycle: &Rc<Lifecycle>) -> Self {
+        Self { lifecycle: Rc::clone(lifecycle), waiting: RefCell::default() }
+    }
+
     /// Waits until a node is up, and until the work ends or the node goes down. Dropping this drops the work.
     pub(crate) async fn run_on(&self, node: NodeId, work: Work) {
         let errand =
             Errand { work: Cell::new(Some(work)), is_over: Cell::new(false), changes: Changes::default() };
         let sender = Party(Rc::new(errand));
-        self.node(node).errands.push(Rc::downgrade(&sender.0));
-        self.announce();
+        self.waiting.borrow_mut().entry(node).or_default().push(Rc::downgrade(&sender.0));
+        self.lifecycle.announce();
         sender.await_end().await;
     }
 }
 
 /// Takes the errands of a node, until its machine goes down.
 pub(super) async fn serve(machine: GuestMachine, node: NodeId) {
-    let deployment = &machine.deployment;
+    let Errands { lifecycle, waiting } = &machine.deployment.errands;
     loop {
-        deployment.until(|| !deployment.node(node).errands.is_empty()).await;
-        let errands = std::mem::take(&mut deployment.node(node).errands);
+        lifecycle.until(|| waiting.borrow().contains_key(&node)).await;
+        let errands = waiting.borrow_mut().remove(&node).unwrap_or_default();
         for runner in errands.iter().filter_map(Weak::upgrade).map(Party) {
             let work = runner.0.work.take().expect("an errand is queued once")(machine.clone());
             drop(spawn(async move {

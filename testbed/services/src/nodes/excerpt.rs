@@ -2,8 +2,9 @@
 
 use std::collections::VecDeque;
 
-use harness::report::Violation;
+use harness::report::{OutputExcerpt, Violation};
 use harness::text::shown;
+use timeline::Sentence;
 
 const LAST_LINES: usize = 12;
 /// The first errors often give the cause, and the latest ones the reason for an exit.
@@ -94,16 +95,9 @@ impl Excerpt {
 
     /// Adds the last lines of `source` to a violation, and its earlier errors. Only those since the latest start become
     /// subjects.
-    pub(crate) fn add_to(&self, violation: &mut Violation, source: &str) {
-        if self.last.is_empty() {
-            return violation.evidence.push(format!("{source} printed nothing"));
-        }
-        if !self.earlier_errors.is_empty() {
-            violation.evidence.push(format!("earlier output of {source} that may be errors:"));
-            violation.evidence.extend(self.earlier_errors.iter().map(|line| format!("  {line}")));
-        }
-        violation.evidence.push(format!("the last output of {source}:"));
-        violation.evidence.extend(self.last.iter().map(|line| format!("  {}", line.text)));
+    pub(crate) fn add_to(&self, violation: &mut Violation, source: impl Into<Sentence>) {
+        let last = self.last.iter().map(|line| line.text.clone()).collect();
+        violation.add(OutputExcerpt::new(source, self.earlier_errors.clone(), last));
         let last = self.last.iter().filter(|line| line.is_since_start).map(|line| &line.text);
         violation.subjects.output.extend(self.earlier_errors.iter().chain(last).cloned());
     }

@@ -1,13 +1,15 @@
 //! How far the services of a run have come: the run's phase, and the health of each node.
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
-use std::rc::Weak;
+use std::rc::{Rc, Weak};
 
 use contract::NodeId;
+use harness::nemesis::GracefulStop;
 use process::Changes;
 
-use super::deployment::Deployment;
+use super::control::RunControl;
+use super::expansion::Expander;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -67,7 +69,11 @@ impl NodeStatus {
 }
 
 pub(crate) struct Lifecycle {
-    pub(crate) phase: Cell<Phase>,
+    pub(super) control: Rc<RunControl>,
+    pub(super) expander: Rc<Expander>,
+    has_start_up: bool,
+    phase: Cell<Phase>,
+    statuses: RefCell<BTreeMap<NodeId, NodeStatus>>,
     /// Announces each change here and in a [`NodeStatus`], across machines.
     changes: Changes,
     /// The services whose steps `once` have run.
@@ -77,12 +83,16 @@ pub(crate) struct Lifecycle {
     /// The nodes that need not recover.
     pub(crate) damaged: RefCell<Vec<NodeId>>,
     /// The task of an operator's command holds a strong reference, so a crash of its node ends the entry too.
-    pub(super) operations: RefCell<BTreeMap<String, Weak<()>>>,
+    pub(crate) operations: RefCell<BTreeMap<String, Weak<()>>>,
 }
 
 impl Lifecycle {
-    pub(crate) fn new(has_start_up: bool) -> Self {
+    pub(super) fn new(control: &Rc<RunControl>, expander: &Rc<Expander>, has_start_up: bool) -> Self {
         Self {
+            control: Rc::clone(control),
+            expander: Rc::clone(expander),
+            has_start_up,
+            statuses: RefCell::default(),
             phase: Cell::new(if has_start_up { Phase::StartUp } else { Phase::Load }),
             changes: Changes::default(),
             formed: RefCell::default(),
@@ -91,49 +101,57 @@ impl Lifecycle {
             operations: RefCell::default(),
         }
     }
-}
 
-impl Deployment {
+    pub(crate) fn status(&self, node: NodeId) -> RefMut<'_, NodeStatus> {
+        RefMut::map(self.statuses.borrow_mut(), |statuses| statuses.entry(node).or_default())
+    }
+
     pub(crate) fn phase(&self) -> Phase {
-        self.lifecycle.phase.get()
+        self.phase.get()
     }
 
     /// Waits for a condition on the lifecycle.
     pub(crate) async fn until(&self, mut condition: impl FnMut() -> bool) {
-        self.lifecycle.changes.until(|| condition().then_some(())).await;
+        self.changes.until(|| condition().then_some(())).await;
     }
 
     /// Makes all waiting tasks, the harness and the nemesis look at the lifecycle.
     pub(crate) fn announce(&self) {
-        self.lifecycle.changes.announce();
-        self.alert();
+        self.changes.announce();
+        self.control.alert();
     }
 
-    pub(crate) fn enter(&self, phase: Phase) {
-        self.lifecycle.phase.set(phase);
-        // A fault may have left a node unable to serve without stopping it.
-        if phase == Phase::Recovery {
-            self.nodes.borrow_mut().values_mut().for_each(|state| state.status.doubt());
+    pub(crate) fn begin_load(&self) {
+        assert!(self.phase() == Phase::StartUp, "only a start-up can precede the load");
+        self.phase.set(Phase::Load);
+        self.announce();
+    }
+
+    /// Begins the recovery, if the run has one and it has not begun.
+    pub(crate) fn end_load(&self) {
+        if !self.has_start_up || self.phase() != Phase::Load {
+            return;
         }
+        self.phase.set(Phase::Recovery);
+        // A fault may have left a node unable to serve without stopping it.
+        self.statuses.borrow_mut().values_mut().for_each(NodeStatus::doubt);
         self.announce();
     }
 
-    pub(crate) fn begin_stop(&self, node: NodeId) {
-        let mut state = self.node(node);
-        state.status.stop_running();
-        state.status.is_stopping = true;
-        state.status.is_awaited = true;
-        self.announce();
+    pub(super) fn after_down(&self, node: NodeId) {
+        let mut status = self.status(node);
+        status.stop_running();
+        status.is_stopping = false;
     }
 
     pub(super) fn health(&self, node: NodeId) -> Health {
-        self.node(node).status.health
+        self.status(node).health
     }
 
     /// Whether a node is healthy, or need not be.
     pub(super) fn is_settled(&self, node: NodeId) -> bool {
         self.health(node) == Health::Healthy
-            || self.lifecycle.damaged.borrow().contains(&node)
+            || self.damaged.borrow().contains(&node)
             || self.expander.commands.test_on(node).is_some()
     }
 
@@ -141,17 +159,35 @@ impl Deployment {
     pub(crate) fn exited_containers(&self) -> impl Iterator<Item = NodeId> {
         self.expander.nodes().filter(|node| {
             let rules = &self.expander.service(*node).rules;
-            rules.container.is_some() && !rules.is_job() && self.node(*node).status.has_completed
+            rules.container.is_some() && !rules.is_job() && self.status(*node).has_completed
         })
     }
 
     pub(super) fn awaits_setup_complete(&self) -> bool {
-        self.expander.commands.setup_within.is_some() && !self.lifecycle.is_setup_complete.get()
+        self.expander.commands.setup_within.is_some() && !self.is_setup_complete.get()
     }
 
     /// Whether all nodes are settled, and no operator is at work.
     pub(crate) fn are_services_settled(&self) -> bool {
-        let is_idle = self.lifecycle.operations.borrow().values().all(|task| task.strong_count() == 0);
+        let is_idle = self.operations.borrow().values().all(|task| task.strong_count() == 0);
         is_idle && !self.awaits_setup_complete() && self.expander.nodes().all(|node| self.is_settled(node))
+    }
+}
+
+impl GracefulStop for Lifecycle {
+    fn begin_stop(&self, node: NodeId) {
+        let mut status = self.status(node);
+        status.stop_running();
+        status.is_stopping = true;
+        status.is_awaited = true;
+        self.announce();
+    }
+
+    fn is_stopping(&self, node: NodeId) -> bool {
+        self.status(node).is_stopping
+    }
+
+    fn is_ready(&self, node: NodeId) -> bool {
+        !self.status(node).is_awaited
     }
 }

@@ -16,6 +16,7 @@ use serde_json::{Map, Value};
 use super::assertions::RecordBuffers;
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
+use super::expansion::Expander;
 use super::gaps::GAPS_MAX;
 use super::stalls::NewStall;
 use harness::nemesis::Wake;
@@ -65,7 +66,7 @@ impl GuestMachine {
         let containers = match &deployment.containers {
             Ok(containers) => containers,
             Err(why) => {
-                deployment.end(Ending::BadInput(why.clone()));
+                deployment.control.end(Ending::BadInput(why.clone()));
                 pending().await
             }
         };
@@ -85,7 +86,7 @@ impl GuestMachine {
         deployment.output.restart(address);
         let limited = Rc::clone(&linux);
         let ended = Rc::clone(deployment);
-        drop(spawn(async move { ended.end_at_limit(exceeded(address, limited.halted().await)) }));
+        drop(spawn(async move { ended.control.end_at_limit(exceeded(address, limited.halted().await)) }));
         Self { linux, deployment: Rc::clone(deployment), address }
     }
 
@@ -98,9 +99,9 @@ impl GuestMachine {
     /// Starts a command. With `answers`, lines of JSON on its standard output are answers to operations.
     pub(crate) async fn start(&self, command: &Command, answers: bool) -> Rc<GuestProcess> {
         let mut command = command.clone();
-        // A terminal changes the output of some programs. So a node of a cluster gets one only if its lines have a meaning.
-        let needs_lines = self.deployment.has_start_up || self.deployment.output.has_patterns();
-        command.has_terminal = needs_lines && matches!(self.address, Address::Node(_));
+        if let Address::Node(node) = self.address {
+            command.has_terminal = self.deployment.expander.service(node).has_terminal;
+        }
         let process = self.launch(&command).await;
         self.read_output(&process, answers);
         process
@@ -113,7 +114,7 @@ impl GuestMachine {
     }
 
     /// Runs a command to its end, or kills it after `limit`. The error says how it failed, and follows its name.
-    pub(super) async fn complete(
+    pub(crate) async fn complete(
         &self,
         command: &Command,
         limit: Duration,
@@ -143,13 +144,14 @@ impl GuestMachine {
     }
 
     fn launch_as(&self, command: &Command, visibility: Visibility) -> Result<Rc<GuestProcess>, StartError> {
-        command
-            .arguments
-            .iter()
-            .filter(|_| image_of(&self.deployment, self.address).is_none())
-            .map(|word| self.deployment.expander.project.host_path(word))
-            .filter(|path| path.is_absolute() && self.deployment.expander.commands.host.is_file(path))
-            .for_each(|path| self.linux.reveal(&path));
+        if image_of(&self.deployment, self.address).is_none() {
+            let Expander { project, commands, .. } = &*self.deployment.expander;
+            for path in command.arguments.iter().map(|word| project.host_path(word)) {
+                if path.is_absolute() && commands.host.is_file(&path) {
+                    self.linux.reveal(&path);
+                }
+            }
+        }
         let child = self.linux.spawn(command)?;
         let process = Rc::new(GuestProcess {
             child,
@@ -174,7 +176,7 @@ impl GuestProcess {
     pub(crate) fn record(&self, deployment: &Deployment, line: &str) {
         self.excerpt.borrow_mut().push(&deployment.output.without_colours(line));
         if self.visibility == Visibility::Shown {
-            deployment.record_line(&Node::current(), line);
+            deployment.output.record_line(&Node::current(), line);
         }
     }
 
@@ -196,10 +198,16 @@ impl GuestProcess {
                 Some(answer) => self.answers.borrow_mut().push_back(answer),
                 None => self.record(deployment, &line),
             }
-            self.asker.take().into_iter().for_each(Waker::wake);
+            self.wake_asker();
         }
         self.is_output_closed.set(true);
-        self.asker.take().into_iter().for_each(Waker::wake);
+        self.wake_asker();
+    }
+
+    fn wake_asker(&self) {
+        if let Some(asker) = self.asker.take() {
+            asker.wake();
+        }
     }
 
     /// Writes a line, and returns the next answer. `None` if the process ends first.
@@ -228,12 +236,12 @@ async fn or_end<T>(deployment: &Deployment, machine: Address, started: Result<T,
     match (started, image_of(deployment, machine)) {
         (Ok(started), _) => return started,
         (Err(StartError::Host(error)), _) => {
-            deployment.end_at_limit(Exceeded::NotStarted { machine, error: error.raw_os_error() })
+            deployment.control.end_at_limit(Exceeded::NotStarted { machine, error: error.raw_os_error() })
         }
-        (Err(_), None) => deployment.end_at_limit(Exceeded::NotStarted { machine, error: None }),
+        (Err(_), None) => deployment.control.end_at_limit(Exceeded::NotStarted { machine, error: None }),
         (Err(error), Some(image)) => {
             let name = deployment.expander.names.of(machine);
-            deployment.end(Ending::BadInput(format!("{name}, in the image {image}: {error}")));
+            deployment.control.end(Ending::BadInput(format!("{name}, in the image {image}: {error}")));
         }
     }
     pending().await
@@ -262,24 +270,26 @@ fn observe(
     match observation {
         Observation::Intends { thread, call, path } if machine == node.into() => {
             let sprung = deployment.traps.borrow_mut().on_call(node, thread, call, path);
-            sprung.into_iter().for_each(|fault| deployment.wake_nemesis(Wake::Fault(fault)));
+            if let Some(fault) = sprung {
+                deployment.control.wake_nemesis(Wake::Fault(fault));
+            }
         }
         Observation::Write { file, offset, bytes } => {
-            deployment.writes.borrow_mut().write(node, deployment.now(), file, offset, bytes)
+            deployment.writes.borrow_mut().write(node, deployment.control.now(), file, offset, bytes)
         }
         Observation::SyncBegins(file) => {
-            deployment.writes.borrow_mut().sync_begins(node, deployment.now(), file)
+            deployment.writes.borrow_mut().sync_begins(node, deployment.control.now(), file)
         }
         Observation::RangeSyncBegins { file, offset, len } => deployment
             .writes
             .borrow_mut()
-            .range_sync_begins(node, deployment.now(), file, offset..offset + len),
+            .range_sync_begins(node, deployment.control.now(), file, offset..offset + len),
         Observation::SyncEnds(file) => {
             deployment.node(node).syncs += 1;
             deployment.writes.borrow_mut().sync_ends(node, file);
         }
         Observation::SyncFails(file) => {
-            deployment.writes.borrow_mut().sync_fails(node, deployment.now(), file)
+            deployment.writes.borrow_mut().sync_fails(node, deployment.control.now(), file)
         }
         Observation::DiskError => deployment.node(node).disk_errors += 1,
         Observation::Listens(address) => _ = deployment.node(node).listening.insert(address),
@@ -289,19 +299,23 @@ fn observe(
         }
         Observation::Gap(gap) => record_gap(deployment, machine, gap),
         Observation::SdkOutput { process, bytes } => {
-            deployment.read_sdk_output(machine, &mut buffers.borrow_mut(), process, bytes);
+            deployment.assertions.read_sdk_output(machine, &mut buffers.borrow_mut(), process, bytes);
         }
         Observation::LiveLock(place) => _ = deployment.report.borrow_mut().live_locks.insert(place.clone()),
         Observation::StallBegins { thread, site, armed_for, is_held } => {
-            deployment.note_stall(node, NewStall { thread, site, armed_for, is_held });
+            deployment.stalls.note_stall(node, NewStall { thread, site, armed_for, is_held });
         }
-        Observation::StallEnds { thread } => deployment.note_end_of_stall(node, thread),
-        Observation::CallDuringHold(call) => deployment.stalls.borrow_mut().note_call(node, call),
+        Observation::StallEnds { thread } => deployment.stalls.note_end_of_stall(node, thread),
+        Observation::CallDuringHold(call) => deployment.stalls.note_call(node, call),
         Observation::EndlessLoop { thread, site, remedy } => {
             deployment.new_loop.replace(remedy.cloned());
-            deployment.end_at_limit(Exceeded::Loop { machine, thread, site: lasting(&site.description()) });
+            deployment.control.end_at_limit(Exceeded::Loop {
+                machine,
+                thread,
+                site: lasting(&site.description()),
+            });
         }
-        Observation::Progress => deployment.alert(),
+        Observation::Progress => deployment.control.alert(),
         _ => {}
     }
 }

@@ -13,6 +13,7 @@
 
 mod assertions;
 pub(crate) mod containers;
+pub(crate) mod control;
 pub(crate) mod deployment;
 mod errands;
 pub(crate) mod excerpt;
@@ -21,7 +22,6 @@ pub(crate) mod gaps;
 pub(crate) mod lifecycle;
 pub(crate) mod machine;
 pub(crate) mod node;
-mod operator;
 pub(crate) mod output;
 mod probe;
 pub(crate) mod readiness;

@@ -59,7 +59,8 @@ pub(crate) async fn run(
     console: Option<Rc<dyn Console>>,
 ) -> Result<(), String> {
     let mut boot = Boot { version, console, ..Boot::begin(&deployment, node).await };
-    let needs_probes = deployment.has_start_up || deployment.node(node).status.is_awaited;
+    let needs_probes =
+        deployment.expander.service(node).is_probed || deployment.lifecycle.status(node).is_awaited;
     if needs_probes {
         readiness::watch(&boot.machine, node).await;
     }
@@ -73,7 +74,7 @@ pub(crate) async fn run(
         drop(program::spawn(errands::serve(boot.machine.clone(), node)));
     }
     if needs_probes {
-        deployment.announce();
+        deployment.lifecycle.announce();
     }
     boot.await_exits().await
 }
@@ -90,7 +91,7 @@ impl<'a> Boot<'a> {
         let mapped = deployment.node(node).mapped.clone();
         let machine = GuestMachine::boot(deployment, mapped).await;
         deployment.node(node).linux = Rc::downgrade(&machine.linux);
-        deployment.stalls.borrow().resume(node, &machine.linux);
+        deployment.stalls.on_boot(node, &machine.linux);
         if let Some(functions) = &deployment.functions {
             machine.linux.watch_functions(functions.clone());
         }
@@ -159,15 +160,17 @@ impl<'a> Boot<'a> {
     }
 
     async fn start(&self, process: &'a Process) -> RunningProcess<'a> {
-        let is_first_start = !self.deployment.node(self.node).status.has_ever_run;
+        let is_first_start = !self.deployment.lifecycle.status(self.node).has_ever_run;
         let mut command =
             self.deployment.expander.command(&process.command(self.version, is_first_start), self.node);
         command.user.clone_from(&process.user);
-        let guest = match self.console.clone().filter(|_| process.is_main) {
-            Some(console) => console.start(self.node, &self.machine, &command).await,
-            None => self.machine.start(&command, false).await,
+        let guest = match &self.console {
+            Some(console) if process.is_main => {
+                Rc::clone(console).start(self.node, &self.machine, &command).await
+            }
+            _ => self.machine.start(&command, false).await,
         };
-        RunningProcess { process, guest, program: command.program, started: self.deployment.now() }
+        RunningProcess { process, guest, program: command.program, started: self.deployment.control.now() }
     }
 
     async fn serve(&mut self, process: &'a Process) {
@@ -176,7 +179,7 @@ impl<'a> Boot<'a> {
     }
 
     fn note_start(&self) {
-        let status = &mut self.deployment.node(self.node).status;
+        let status = &mut self.deployment.lifecycle.status(self.node);
         status.is_running = !status.is_stopping;
         status.has_ever_run = true;
     }
@@ -191,7 +194,7 @@ impl<'a> Boot<'a> {
             }
             match (ended.process.on_exit, exit) {
                 (ExitPolicy::MaySucceed | ExitPolicy::RestartOnFailure, Exit::Status(0)) => {
-                    self.deployment.node(self.node).status.has_completed = true;
+                    self.deployment.lifecycle.status(self.node).has_completed = true;
                 }
                 (ExitPolicy::RestartOnFailure | ExitPolicy::RestartAlways, _) => {
                     self.restart(&ended, exit).await
@@ -205,7 +208,8 @@ impl<'a> Boot<'a> {
 
     /// The next exit, with the index of its process. `None` if the node is asked to stop first.
     async fn next_exit(&self) -> Option<(Exit, usize)> {
-        let asked = pin!(self.deployment.until(|| self.deployment.node(self.node).status.is_stopping));
+        let asked =
+            pin!(self.deployment.lifecycle.until(|| self.deployment.lifecycle.status(self.node).is_stopping));
         if self.running.is_empty() {
             asked.await;
             return None;
@@ -221,18 +225,18 @@ impl<'a> Boot<'a> {
     async fn restart(&mut self, ended: &RunningProcess<'a>, exit: Exit) {
         self.machine.linux.kill(&ended.guest.child);
         await_last_lines().await;
-        self.deployment.node(self.node).status.stop_running();
+        self.deployment.lifecycle.status(self.node).stop_running();
         let what = format!("restarts its process, which {exit}");
-        self.deployment.output.mark(self.deployment.now(), self.node.into(), what);
+        self.deployment.control.mark(self.node.into(), what);
         program::sometimes("process-restarted");
-        if self.deployment.now().since(ended.started) > RESTART_PAUSE_MAX {
+        if self.deployment.control.now().since(ended.started) > RESTART_PAUSE_MAX {
             self.restart_pause = RESTART_PAUSE;
         }
         sleep(self.restart_pause).await;
         self.restart_pause = RESTART_PAUSE_MAX.min(self.restart_pause * 2);
         self.serve(ended.process).await;
         self.note_start();
-        self.deployment.announce();
+        self.deployment.lifecycle.announce();
     }
 
     /// Signals all processes, and gives them time to end. The nemesis then kills the rest.
@@ -256,9 +260,8 @@ impl<'a> Boot<'a> {
 
     async fn fail(&self, process: &RunningProcess<'_>, exit: Exit) -> String {
         await_last_lines().await;
-        let mut state = self.deployment.node(self.node);
-        state.exit = Some((self.deployment.now(), exit));
-        state.status.stop_running();
+        self.deployment.node(self.node).exit = Some((self.deployment.control.now(), exit));
+        self.deployment.lifecycle.status(self.node).stop_running();
         format!("{} {exit}", process.program.rsplit('/').next().unwrap_or_default())
     }
 }

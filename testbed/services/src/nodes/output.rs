@@ -5,18 +5,18 @@ use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use contract::{Address, ClientId, Time};
+use contract::{Address, ClientId, NodeId, Time};
 use program::Node;
 use regex_lite::Regex;
-use timeline::{Clue, NodeNames, Recorder, What};
+use timeline::{Sentence, What, sentence};
 
-use super::deployment::Deployment;
 use super::excerpt::Excerpt;
+use super::lifecycle::Lifecycle;
 use super::reports;
 use harness::hash::mix_bytes;
 use harness::report::limit::{Exceeded, GuestResource};
 use harness::report::{Ending, Violation, lasting};
-use harness::spec::{CommandSpec, ServiceSpec};
+use harness::spec::ServiceSpec;
 use harness::text::{shown, shown_up_to};
 
 /// The output of one machine in a whole run.
@@ -44,13 +44,12 @@ pub(crate) struct OutputLog {
     /// The patterns of the services' probes.
     awaited: Vec<Regex>,
     control_sequence: Regex,
-    names: NodeNames,
     /// The latest term that any node has led. A pattern without a group counts elections instead.
     term: Cell<u64>,
-    pub(crate) keeps_all: bool,
+    keeps_all: bool,
     /// If given, it gets each line as it was printed.
-    pub(super) transcript: Option<RefCell<Vec<(Time, String)>>>,
-    recorder: Recorder,
+    pub(super) transcript: RefCell<Option<Vec<(Time, String)>>>,
+    lifecycle: Rc<Lifecycle>,
     machines: RefCell<BTreeMap<Address, MachineOutput>>,
 }
 
@@ -65,7 +64,8 @@ struct MachineOutput {
 }
 
 impl OutputLog {
-    pub(crate) fn new(commands: &CommandSpec, recorder: Recorder) -> Self {
+    pub(super) fn new(lifecycle: &Rc<Lifecycle>, keeps_all: bool) -> Self {
+        let commands = &lifecycle.expander.commands;
         let patterns = &commands.output;
         let compile =
             |pattern: &String| Regex::new(pattern).expect("patterns are checked when they are read");
@@ -80,22 +80,13 @@ impl OutputLog {
                 .collect(),
             reached: RefCell::default(),
             awaited: commands.services.iter().flat_map(ServiceSpec::awaited_lines).map(compile).collect(),
-            names: commands.node_names(),
             control_sequence: Regex::new(CONTROL_SEQUENCE).expect("the constant is a regular expression"),
             term: Cell::new(0),
-            keeps_all: false,
-            transcript: None,
-            recorder,
+            keeps_all,
+            transcript: RefCell::default(),
+            lifecycle: Rc::clone(lifecycle),
             machines: RefCell::default(),
         }
-    }
-
-    /// Whether a line may affect the run, so that it must not wait in a program's buffer.
-    pub(crate) fn has_patterns(&self) -> bool {
-        self.leader.is_some()
-            || self.follower.is_some()
-            || !self.fail.is_empty()
-            || !self.sometimes.is_empty()
     }
 
     pub(crate) fn situations(&self) -> BTreeSet<String> {
@@ -115,31 +106,25 @@ impl OutputLog {
 
     /// See [`Excerpt::add_to`].
     pub(crate) fn add_last_lines(&self, machine: Address, violation: &mut Violation) {
-        self.machines
-            .borrow_mut()
-            .entry(machine)
-            .or_default()
-            .excerpt
-            .add_to(violation, &self.names.of(machine));
+        self.machines.borrow_mut().entry(machine).or_default().excerpt.add_to(violation, machine);
     }
 
-    /// The latest line of a machine that looks like an error.
-    pub(crate) fn last_error(&self, machine: Address) -> Option<String> {
-        self.machines.borrow().get(&machine)?.excerpt.errors().next().map(str::to_owned)
+    /// Adds the latest line of each node that looks like an error.
+    pub(crate) fn add_last_errors(&self, except: Option<NodeId>, violation: &mut Violation) {
+        let machines = self.machines.borrow();
+        for node in self.lifecycle.expander.nodes().filter(|node| Some(*node) != except) {
+            if let Some(line) = machines.get(&node.into()).and_then(|output| output.excerpt.errors().next()) {
+                violation.add(sentence!(
+                    "the last error of {node}: {line}",
+                    node,
+                    line = Sentence::quote(line)
+                ));
+            }
+        }
     }
 
     pub(crate) fn last_line(&self, machine: Address) -> Option<String> {
         self.machines.borrow().get(&machine)?.excerpt.last_line().map(str::to_owned)
-    }
-
-    /// Records a step that a story must not leave out. The text follows the machine's name in a sentence.
-    pub(crate) fn mark(&self, at: Time, machine: Address, text: String) {
-        self.recorder.with(|timeline| timeline.push(at, Some(machine), What::Prompt(Rc::new(text))));
-    }
-
-    /// Records possible causes of the failure for its story.
-    pub(crate) fn add_clues(&self, clues: impl FnOnce() -> Vec<Clue>) {
-        self.recorder.with(|timeline| timeline.guests.as_mut().map(|guests| guests.clues.extend(clues())));
     }
 
     /// Some programs colour their output for any terminal, which must not hide a line from a pattern.
@@ -178,31 +163,26 @@ impl OutputLog {
             node.follow(led, None);
         }
     }
-}
 
-fn address(node: &Node) -> Address {
-    node.id().map_or(ClientId(node.number()).into(), Address::Node)
-}
-
-impl Deployment {
     /// Adds a line to a machine's output, without giving it a meaning.
-    pub(super) fn log(&self, node: &Node, line: &str) {
+    pub(crate) fn log(&self, node: &Node, line: &str) {
         let machine = address(node);
+        let control = &self.lifecycle.control;
         let logged = || What::Log(Rc::new(shown_up_to(line, LINE_CHARACTERS_MAX)));
-        self.output.recorder.with(|timeline| timeline.push(self.now(), Some(machine), logged()));
-        if self.output.store(machine, self.now(), line) > OUTPUT_BYTES_MAX {
+        control.recorder.with(|timeline| timeline.push(control.now(), Some(machine), logged()));
+        if self.store(machine, control.now(), line) > OUTPUT_BYTES_MAX {
             let resource = GuestResource::Output;
-            self.end_at_limit(Exceeded::Guest { machine, resource, most: OUTPUT_BYTES_MAX });
+            control.end_at_limit(Exceeded::Guest { machine, resource, most: OUTPUT_BYTES_MAX });
         }
     }
 
     /// Records a line that a guest has printed, and acts on the patterns that it matches.
     pub(crate) fn record_line(&self, node: &Node, printed: &str) {
-        let output = &self.output;
-        if let Some(transcript) = &output.transcript {
-            transcript.borrow_mut().push((self.now(), printed.to_owned()));
+        let Lifecycle { control, expander, .. } = &*self.lifecycle;
+        if let Some(transcript) = &mut *self.transcript.borrow_mut() {
+            transcript.push((control.now(), printed.to_owned()));
         }
-        let line = &*output.without_colours(printed);
+        let line = &*self.without_colours(printed);
         let machine = address(node);
         node.note(&[mix_bytes(0, line.as_bytes())], || format!("prints {}", shown(line)));
         match reports::pass_on(node, line) {
@@ -210,8 +190,8 @@ impl Deployment {
             Ok(true) => return,
             Ok(false) => {}
             Err(why) => {
-                let name = output.names.of(machine);
-                self.end(Ending::BadInput(format!(
+                let name = expander.names.of(machine);
+                control.end(Ending::BadInput(format!(
                     "{name} printed an invalid report: {why}: {}",
                     shown(line)
                 )));
@@ -219,23 +199,28 @@ impl Deployment {
         }
         self.log(node, line);
         // Clients and tests may quote the nodes' errors.
-        let Some(id) = node.id().filter(|id| self.expander.commands.test_on(*id).is_none()) else { return };
-        output.report_role(node, machine, line);
+        let Some(id) = node.id().filter(|id| expander.commands.test_on(*id).is_none()) else { return };
+        self.report_role(node, machine, line);
         // A pattern may also ask for a colour.
         let matches =
             |pattern: &Regex| pattern.is_match(line) || printed != line && pattern.is_match(printed);
-        for (name, _) in output.sometimes.iter().filter(|(_, pattern)| matches(pattern)) {
+        for (name, _) in self.sometimes.iter().filter(|(_, pattern)| matches(pattern)) {
             program::sometimes(name);
-            output.reached.borrow_mut().insert(name);
+            self.reached.borrow_mut().insert(name);
         }
-        for pattern in output.awaited.iter().filter(|pattern| matches(pattern)) {
-            self.node(id).status.printed.insert(pattern.to_string());
+        for pattern in self.awaited.iter().filter(|pattern| matches(pattern)) {
+            self.lifecycle.status(id).printed.insert(pattern.to_string());
         }
-        if let Some(pattern) = output.fail.iter().find(|pattern| matches(pattern)) {
-            let message = format!("{} printed: {}", output.names.of(machine), shown(line));
-            let mut violation = Violation::new("output", message).with_shape(pattern).with_nodes([id]);
-            output.add_last_lines(machine, &mut violation);
-            self.end(Ending::Violation(violation));
+        if let Some(pattern) = self.fail.iter().find(|pattern| matches(pattern)) {
+            let message =
+                sentence!("{machine} printed: {line}", machine, line = Sentence::quote(shown(line)));
+            let mut violation = Violation::stating("output", message).with_shape(pattern).with_nodes([id]);
+            self.add_last_lines(machine, &mut violation);
+            control.end(Ending::Violation(violation));
         }
     }
+}
+
+fn address(node: &Node) -> Address {
+    node.id().map_or(ClientId(node.number()).into(), Address::Node)
 }

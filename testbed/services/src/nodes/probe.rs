@@ -19,11 +19,11 @@ const PATIENCE: Duration = Duration::from_secs(5);
 pub(super) async fn check(probe: &Probe, machine: &GuestMachine, node: NodeId) -> Result<(), String> {
     let deployment = &machine.deployment;
     let patience = probe.timeout.unwrap_or(PATIENCE);
-    if probe.has_exited && !deployment.node(node).status.has_completed {
+    if probe.has_exited && !deployment.lifecycle.status(node).has_completed {
         return Err("its process has not exited".to_owned());
     }
     if let Some(pattern) = &probe.output
-        && !deployment.node(node).status.printed.contains(pattern)
+        && !deployment.lifecycle.status(node).printed.contains(pattern)
     {
         return Err(format!("no line of its output matches `{pattern}`"));
     }

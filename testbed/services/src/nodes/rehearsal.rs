@@ -70,21 +70,21 @@ impl Rehearsal {
         exceeded: &mut Ask<'_>,
     ) -> Result<Self, Exceeded> {
         let world = Rc::new(World::with_settings(&spec.world, &spec.settings));
-        let mut deployment = Deployment::new(spec, &world, &timeline::Recorder::default());
+        let mut deployment = Deployment::new(spec, &world, &timeline::Recorder::default(), false);
         deployment.functions = functions;
-        deployment.output.transcript = Some(RefCell::default());
+        deployment.output.transcript.replace(Some(Vec::new()));
         let deployment = Rc::new(deployment);
         // The run meets the same panic, and reports it.
         let snapshot =
             panics::catch(|| simulate(spec, &world, &deployment, node, exceeded)).unwrap_or(Ok(None))?;
         let result = snapshot.map(|snapshot| FinishedSetUp {
             snapshot,
-            lines: deployment.output.transcript.iter().flat_map(RefCell::take).collect(),
+            lines: deployment.output.transcript.take().unwrap_or_default(),
             gaps: std::mem::take(&mut deployment.node(node).gaps),
             end: world.now(),
             digest: world.digest(),
         });
-        let was_disturbed = matches!(deployment.ending.take(), Some(Ending::Limit(it))
+        let was_disturbed = matches!(deployment.control.ending.take(), Some(Ending::Limit(it))
             if matches!(it.limit, Exceeded::ProcessLost(_) | Exceeded::NotStarted { .. }));
         Ok(Self { report: deployment.report.take(), result, was_disturbed })
     }
@@ -103,7 +103,7 @@ impl Rehearsal {
         for (at, line) in lines {
             sleep(at.since(reached)).await;
             reached = *at;
-            deployment.record_line(&Node::current(), line);
+            deployment.output.record_line(&Node::current(), line);
         }
         sleep(end.since(reached)).await;
         true
@@ -132,7 +132,7 @@ fn simulate(
         let booted = node::boot_bare(&owned, node).await;
         await_last_lines().await;
         of_task.replace(Some(booted.ok().and_then(|machine| machine.linux.snapshot())));
-        owned.alert();
+        owned.control.alert();
     });
     loop {
         match world.next(spec.until) {
@@ -157,8 +157,8 @@ fn simulate(
 
 /// Whether a set-up has done something that other machines or the verdict could notice.
 fn concerns_the_run(deployment: &Deployment, node: NodeId) -> bool {
-    deployment.ending.borrow().is_some()
+    deployment.control.ending.borrow().is_some()
         || deployment.lifecycle.is_setup_complete.get()
-        || !deployment.report.borrow().properties.is_empty()
+        || !deployment.assertions.properties.borrow().is_empty()
         || deployment.node(node).listening.iter().any(|address| !address.ip().is_loopback())
 }

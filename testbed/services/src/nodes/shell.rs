@@ -20,7 +20,7 @@ const INPUT_PERIOD: Duration = Duration::from_millis(5);
 
 /// The task of a shell. It leaves its end in the report, also if it never runs.
 pub(crate) fn session(deployment: Rc<Deployment>, shell: Arc<dyn Shell>) -> impl Future<Output = ()> {
-    shell.on_open(deployment.now());
+    shell.on_open(deployment.control.now());
     deployment.report.borrow_mut().shell = Some(Err(ShellError::NodeDown));
     async move {
         let result = converse(&deployment, &*shell).await;
@@ -33,11 +33,11 @@ async fn converse(deployment: &Rc<Deployment>, shell: &dyn Shell) -> Result<(), 
     let mut command = deployment.expander.equipped(Command::new("/bin/sh", shell.arguments()), shell.node());
     command.environment.insert("PS1".to_owned(), format!("{}$ ", deployment.expander.names.of(shell.node())));
     let child = machine.linux.spawn(&command).map_err(|error| ShellError::NotStarted(error.to_string()))?;
-    let latest_input = Cell::new(deployment.now());
+    let latest_input = Cell::new(deployment.control.now());
     let pipes = async {
         let output = copy(&child.stdout, |bytes| shell.on_output(bytes));
         let errors = copy(&child.stderr, |bytes| shell.on_error(bytes));
-        join3(output, errors, feed(&child, shell, || latest_input.set(deployment.now()))).await;
+        join3(output, errors, feed(&child, shell, || latest_input.set(deployment.control.now()))).await;
         std::future::pending().await
     };
     select(pin!(pipes), pin!(await_exit(deployment, &child, &latest_input))).await.factor_first().0
@@ -69,7 +69,7 @@ async fn await_exit(
     child: &Child,
     latest_input: &Cell<Time>,
 ) -> Result<(), ShellError> {
-    while deployment.now().since(latest_input.get()) < PATIENCE {
+    while deployment.control.now().since(latest_input.get()) < PATIENCE {
         if let Ok(exit) = timeout(Duration::from_secs(1), child.wait()).await {
             await_last_lines().await;
             return if exit == Exit::Status(0) { Ok(()) } else { Err(ShellError::Failed(exit.to_string())) };

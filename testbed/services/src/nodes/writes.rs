@@ -15,7 +15,7 @@ use timeline::{Clue, FileAction, NodeNames, Recorder};
 
 use crate::traffic;
 use harness::observe;
-use harness::report::{DataLoss, LossCause, Violation};
+use harness::report::{LossCause, LostWrite, SyncState, Undone, Violation};
 use harness::spec::RunSpec;
 use harness::workload::kv::value_labels;
 
@@ -36,27 +36,6 @@ struct UnsyncedWrite {
     /// Its first bytes, and then the labels of the values in it, each with its offset in the file.
     samples: Vec<(u64, Vec<u8>)>,
     sync: SyncState,
-}
-
-/// The first sync after a write.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum SyncState {
-    None,
-    /// Only syncs of other ranges have followed, the latest at this time.
-    Missed(Time),
-    Began(Time),
-    /// Linux then marks the pages clean, so no later sync writes them.
-    Failed(Time),
-}
-
-impl SyncState {
-    fn cause(self) -> LossCause {
-        match self {
-            Self::None | Self::Missed(_) => LossCause::NoSync,
-            Self::Began(_) => LossCause::UnfinishedSync,
-            Self::Failed(_) => LossCause::FailedSync,
-        }
-    }
 }
 
 #[derive(Default)]
@@ -82,10 +61,9 @@ struct ClientWrite {
 
 /// Data that a power loss has destroyed.
 struct Loss {
-    data: DataLoss,
+    write: LostWrite,
     /// The label of a client's value, if the data held one.
     label: Option<Vec<u8>>,
-    sentences: [String; 2],
 }
 
 pub(crate) struct WriteLedger {
@@ -240,52 +218,24 @@ impl WriteLedger {
         let (mut files, mut values) = (BTreeSet::new(), BTreeSet::new());
         for write in std::mem::take(&mut ledger.unsynced) {
             let UnsyncedWrite { len, offset, file, .. } = write;
-            let missing_sync = match write.sync {
-                SyncState::Failed(failed) => {
-                    format!("the fsync of that file failed at {failed}, and {node} lost power at {at}")
-                }
-                SyncState::Began(began) => format!(
-                    "the fsync of that file began at {began}, but had not finished when {node} lost power at {at}"
-                ),
-                SyncState::Missed(missed) => {
-                    format!("the sync at {missed} covered another range, and {node} lost power at {at}")
-                }
-                SyncState::None => format!("no fsync of that file followed before {node} lost power at {at}"),
-            };
-            let sentences = [
-                format!("{node} wrote {len} bytes to {} at offset {offset}, at {}", path(&file), write.at),
-                missing_sync,
-            ];
-            let mut data = DataLoss::new(node, at, write.sync.cause(), Some(path(&file)));
-            data.offset = Some(offset);
+            let undone =
+                Undone::Write { path: path(&file), offset, bytes: len, at: write.at, sync: write.sync };
+            let lost = LostWrite::new(node, at, undone);
             for (index, (_, bytes)) in
                 write.samples.iter().enumerate().filter(|(_, sample)| !holds(disk, file, sample))
             {
                 let is_at_risk = index > 0 && self.values[bytes].synced.len() < self.quorum;
                 if is_at_risk && values.insert(bytes.clone()) || index == 0 && files.insert(file) {
-                    self.losses.push(Loss {
-                        data: data.clone(),
-                        label: is_at_risk.then(|| bytes.clone()),
-                        sentences: sentences.clone(),
-                    });
+                    self.losses.push(Loss { write: lost.clone(), label: is_at_risk.then(|| bytes.clone()) });
                 }
             }
         }
-        let after_loss = format!("after {node} lost power at {at}");
         // A file vanishes whole if its name was not synced.
-        let holder = if self.is_ext4 { "its file or its folder" } else { "its folder" };
         for file in ledger.paths.keys().filter(|file| entry_of(disk, **file).is_none()) {
             // The name still exists if the vanished file had replaced an older one.
-            let sentences = if file_at(disk, &ledger.paths[file]).is_some() {
-                [
-                    format!("{node} had replaced {} with a new file", path(file)),
-                    format!("the old file was back {after_loss}: a replacement needs an fsync of its folder"),
-                ]
-            } else {
-                [
-                    format!("{node} had created {}", path(file)),
-                    format!("that name was gone {after_loss}: a new name needs an fsync of {holder}"),
-                ]
+            let undone = match file_at(disk, &ledger.paths[file]) {
+                Some(_) => Undone::Replacement(path(file)),
+                None => Undone::Creation { path: path(file), file_sync_suffices: self.is_ext4 },
             };
             let labels = self
                 .values
@@ -295,30 +245,21 @@ impl WriteLedger {
             // A program expects to lose a temporary file, so that loss alone is no suspect.
             let is_temporary = Path::new(&*ledger.paths[file]).extension().is_some_and(|it| it == "tmp");
             let labels = labels.map(|label| Some(label.clone())).chain((!is_temporary).then_some(None));
-            let data = DataLoss::new(node, at, LossCause::UnsyncedCreation, Some(path(file)));
-            self.losses.extend(labels.map(|label| Loss {
-                data: data.clone(),
-                label,
-                sentences: sentences.clone(),
-            }));
+            let lost = LostWrite::new(node, at, undone);
+            self.losses.extend(labels.map(|label| Loss { write: lost.clone(), label }));
         }
         // A power loss can restore a deleted rollback journal, which undoes a commit.
         for DiskEntry { path, file, .. } in disk.iter().filter(|entry| !ledger.names.contains(&entry.path)) {
             let file = file.as_ref().map(sim::FileView::id);
             let last_name = file.and_then(|file| ledger.paths.get(&file));
-            let sentences = match last_name {
+            let undone = match last_name {
                 // A file that still has its last name has only regained a second link.
-                Some(last_name) if file_at(disk, last_name) != file => [
-                    format!("{node} had renamed {} to {}", shown(path), shown(last_name)),
-                    format!("the old name was back {after_loss}: a rename needs an fsync of its folder"),
-                ],
-                _ => [
-                    format!("{node} had removed or renamed {}", shown(path)),
-                    format!("that name was back {after_loss}: a removal needs an fsync of its folder"),
-                ],
+                Some(last_name) if file_at(disk, last_name) != file => {
+                    Undone::Rename { from: shown(path), to: shown(last_name) }
+                }
+                _ => Undone::Removal(shown(path)),
             };
-            let data = DataLoss::new(node, at, LossCause::UnsyncedRemoval, Some(shown(path)));
-            self.losses.push(Loss { data, label: None, sentences });
+            self.losses.push(Loss { write: LostWrite::new(node, at, undone), label: None });
         }
     }
 
@@ -331,13 +272,8 @@ impl WriteLedger {
                 let (_, node) = write.acknowledged?;
                 let (at, lost_power) =
                     self.nodes.get(&node)?.downs.iter().find(|(at, _)| *at > write.invoked)?;
-                let how = if *lost_power { "lost power" } else { "was killed" };
-                let sentences = [
-                    format!("{node} had written that value to no file when it {how} at {at}"),
-                    "so both the write and its fsync were missing".to_owned(),
-                ];
-                let data = DataLoss::new(node, *at, LossCause::NoWrite, None);
-                Some(Loss { data, label: Some(label.clone()), sentences })
+                let write = LostWrite::new(node, *at, Undone::Unwritten { lost_power: *lost_power });
+                Some(Loss { write, label: Some(label.clone()) })
             },
         )
     }
@@ -357,28 +293,21 @@ impl WriteLedger {
             Some(_) => 3,
             None => 2,
         };
-        let all = || self.losses.iter().chain(&unwritten).filter(|loss| loss.data.at <= at).rev();
+        let all = || self.losses.iter().chain(&unwritten).filter(|loss| loss.write.at <= at).rev();
         let best = all().map(rank).min().filter(|best| *best < 3);
         for loss in all().filter(|loss| Some(rank(loss)) == best).take(LOSSES_MAX) {
-            let write = loss.label.as_ref().map(|label| &self.values[label]);
-            let heading = match write {
-                Some(ClientWrite { op, acknowledged: Some((at, _)), .. }) => {
-                    format!("{op} was acknowledged at {at}, and then lost:")
-                }
-                Some(ClientWrite { op, .. }) => format!("the value of {op} was lost:"),
-                None => "a power loss undid this, which may be the cause:".to_owned(),
-            };
-            let text = format!("{heading} {}", self.names.reword(&loss.sentences.join("; ")));
-            let mut clue = Clue::new(loss.data.at, loss.data.node, text);
+            let mut lost = loss.write.clone();
+            if let Some(label) = &loss.label {
+                let ClientWrite { op, acknowledged, .. } = &self.values[label];
+                lost.operation = Some(op.clone());
+                lost.acknowledged = acknowledged.map(|(at, _)| at);
+            }
+            let mut clue = Clue::new(lost.at, lost.node, lost.sentence().for_people(&self.names));
             clue.is_direct = is_named(loss);
             observe::of_guests(&self.recorder, clue.at, |guests| guests.clues.push(clue));
-            violation.evidence.push(heading);
-            violation.evidence.extend(loss.sentences.iter().map(|it| format!("  {}", self.names.reword(it))));
-            let mut data = loss.data.clone();
-            data.is_acknowledged = write.is_some_and(|write| write.acknowledged.is_some());
-            violation.subjects.losses.push(data);
+            violation.add(lost);
         }
-        violation.evidence.push(format!("disk model: {}", self.model));
+        violation.add(format!("disk model: {}", self.model));
     }
 }
 

@@ -60,6 +60,10 @@ impl ClientMachine for PostgresMachine {
         })
     }
 
+    fn checks_snapshot_for_duplicates(&self) -> bool {
+        false
+    }
+
     fn note_failure(&self, reason: String) {
         self.records.borrow_mut().last_failure = Some(reason);
     }

@@ -49,11 +49,11 @@ pub(super) trait SessionOperation: Recordable + Display {
 
 impl SessionOperation for Op {
     fn on_invoke(&self, deployment: &Deployment) {
-        deployment.writes.borrow_mut().invoke(deployment.now(), self);
+        deployment.writes.borrow_mut().invoke(deployment.control.now(), self);
     }
 
     fn on_answer(&self, deployment: &Deployment, node: NodeId, ret: &Ret) {
-        deployment.writes.borrow_mut().acknowledge(deployment.now(), node, self, ret);
+        deployment.writes.borrow_mut().acknowledge(deployment.control.now(), node, self, ret);
     }
 }
 
@@ -135,7 +135,9 @@ impl<O: SessionOperation, T: Transport<O>> Client<O> for SessionClient<'_, O, T>
             Err(OperationError::Moved { host }) => Failure::NoEffect(format!("the key has moved to {host}")),
             Err(OperationError::BadAnswer(why)) => {
                 let me = self.driver.me;
-                self.deployment.end(Ending::BadInput(format!("{me} cannot use the answer to {op}: {why}")));
+                self.deployment
+                    .control
+                    .end(Ending::BadInput(format!("{me} cannot use the answer to {op}: {why}")));
                 Failure::Unknown(why)
             }
         };

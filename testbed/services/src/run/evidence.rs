@@ -5,15 +5,16 @@ use std::rc::Rc;
 use contract::kv::{Op, Ret};
 use contract::{Bytes, EventKind, NodeId, Outcome, Time};
 use process::Exit;
+use timeline::sentence;
 
 use crate::nodes::deployment::Deployment;
 use crate::nodes::lifecycle::Phase;
-use crate::nodes::readiness::undecided;
-use harness::SILENCE;
 use harness::history::records::Records;
-use harness::report::{Ending, FindingKind, Fired, Subjects, Violation};
+use harness::report::{Ending, FindingKind, FiredFault, ProgramExit, RunWarning, Subjects, Violation};
 use harness::spec::ClientProtocol;
+use harness::{Review, SILENCE};
 
+#[derive(Clone)]
 pub(super) struct Evidence {
     pub(super) deployment: Rc<Deployment>,
     /// The nodes that clients talk to.
@@ -22,8 +23,8 @@ pub(super) struct Evidence {
     pub(super) protocol: Option<ClientProtocol>,
 }
 
-impl Evidence {
-    pub(super) fn review(&self, ending: Ending, records: &Records, fired: &[Fired], now: Time) -> Ending {
+impl Review for Evidence {
+    fn ending(&self, ending: Ending, records: &Records, fired: &[FiredFault], now: Time) -> Ending {
         let is_silent_pass = ending == Ending::Passed && !records.invoked.is_empty() && records.answered == 0;
         let lacks_liveness =
             matches!(&ending, Ending::Violation(violation) if violation.kind == FindingKind::Liveness);
@@ -39,7 +40,7 @@ impl Evidence {
                 let violation = self.explain(violation, records, now);
                 match self.blame_gaps(&violation, records, fired) {
                     Some(ending) => ending,
-                    None if self.was_never_ready(&violation) => undecided(violation),
+                    None if self.was_never_ready(&violation) => self.deployment.control.undecided(violation),
                     None => Ending::Violation(violation),
                 }
             }
@@ -50,36 +51,39 @@ impl Evidence {
         }
     }
 
+    fn warnings(&self, fired: &[FiredFault]) -> Vec<RunWarning> {
+        let commands = &self.deployment.expander.commands;
+        let has_run = commands.has_templates() || commands.test.iter().any(|test| !test.run.is_empty());
+        let has_missed_faults = has_run && fired.iter().all(|fault| fault.action.is_none());
+        if has_missed_faults { vec![RunWarning::RunWithoutFaults] } else { Vec::new() }
+    }
+}
+
+impl Evidence {
     fn name(&self, node: NodeId) -> String {
         self.deployment.expander.names.of(node)
     }
 
     /// Whether the violation is the stop of a service that could not even start.
     fn was_never_ready(&self, violation: &Violation) -> bool {
-        let has_been_ready = |node: &NodeId| self.deployment.node(*node).status.has_been_ready;
-        self.deployment.phase() == Phase::StartUp
+        let has_been_ready = |node: &NodeId| self.deployment.lifecycle.status(*node).has_been_ready;
+        self.deployment.lifecycle.phase() == Phase::StartUp
             && violation.kind == FindingKind::NodeStopped
             && !violation.subjects.nodes.iter().any(has_been_ready)
     }
 
     fn explain(&self, mut violation: Violation, records: &Records, now: Time) -> Violation {
-        let Deployment { output, writes, stalls, expander, .. } = &*self.deployment;
+        let Deployment { control, output, writes, stalls, expander, .. } = &*self.deployment;
         violation.subjects.situations = output.situations();
         match (violation.kind, self.last_exit()) {
             (FindingKind::NodeStopped, Some((node, exit))) => {
                 violation = violation.with_shape(exit.code());
                 output.add_last_lines(node.into(), &mut violation);
-                if exit == Exit::Status(0) {
-                    violation.evidence.push("A node's command must stay in the foreground.".to_owned());
-                    if self.deployment.expander.commands.replica(node).is_some() {
-                        violation
-                            .evidence
-                            .push("If it is meant to exit, give its service `exits = true`.".to_owned());
-                    }
-                }
+                let status = if let Exit::Status(status) = exit { Some(status) } else { None };
+                violation.add(ProgramExit::new(node, status, expander.service(node).is_named));
             }
             (FindingKind::Liveness, _) => {
-                violation.evidence.push(format!("the last failure: {}", self.reason_for_silence(records)));
+                violation.add(format!("the last failure: {}", self.reason_for_silence(records)));
                 violation.subjects.output.extend(records.last_failure.clone());
                 for node in &self.served {
                     output.add_last_lines((*node).into(), &mut violation);
@@ -90,20 +94,27 @@ impl Evidence {
         let involved = involved_values(&violation.subjects, records);
         let at = records.violated_at.unwrap_or(now);
         writes.borrow().add_losses(&mut violation, &involved, at);
-        violation.evidence.extend(stalls.borrow().evidence(&expander.names));
-        output.add_clues(|| stalls.borrow().clues(&expander.names, at));
+        violation.add_all(stalls.facts());
+        control.recorder.with(|timeline| {
+            if let Some(guests) = &mut timeline.guests {
+                guests.clues.extend(stalls.clues(&expander.names, at));
+            }
+        });
         violation
     }
 
     /// The ending of a run whose node may have stopped only because Seedbed lacks a part of Linux.
-    fn blame_gaps(&self, violation: &Violation, records: &Records, fired: &[Fired]) -> Option<Ending> {
-        let (node, _) = self.last_exit().filter(|_| violation.kind == FindingKind::NodeStopped)?;
+    fn blame_gaps(&self, violation: &Violation, records: &Records, fired: &[FiredFault]) -> Option<Ending> {
+        if violation.kind != FindingKind::NodeStopped {
+            return None;
+        }
+        let (node, _) = self.last_exit()?;
         let has_answered = match self.protocol {
             Some(_) => records.answers.may_have_answered(node),
             None => records.answered > 0,
         };
         // A node that has served did without the gap, and after a fault its recovery is the likelier cause.
-        let has_served = has_answered || self.deployment.node(node).status.has_been_ready;
+        let has_served = has_answered || self.deployment.lifecycle.status(node).has_been_ready;
         if has_served || fired.iter().any(|fault| fault.action.is_some()) {
             return None;
         }
@@ -111,12 +122,11 @@ impl Evidence {
         if suspects.is_empty() {
             return None;
         }
-        let mut lines = vec![
-            format!("{} may need what Seedbed does not support: {}", self.name(node), suspects.join(", ")),
-            violation.message.clone(),
-        ];
-        lines.extend_from_slice(&violation.evidence);
-        Some(Ending::Undecided(lines.join("\n  ")))
+        let suspects = suspects.join(", ");
+        let statement = sentence!("{node} may need what Seedbed does not support: {suspects}", node);
+        let account = violation.account();
+        let doubt = Violation::stating(&violation.check, statement).with_facts([account.statement]);
+        Some(self.deployment.control.undecided(doubt.with_facts(account.facts)))
     }
 
     fn last_exit(&self) -> Option<(NodeId, Exit)> {

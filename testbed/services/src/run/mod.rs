@@ -1,23 +1,26 @@
 //! A run of commands, from its spec to its result.
 
 mod attempts;
+mod cluster;
 mod evidence;
 mod host;
-mod supervisor;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 use checker::models::AnyModel;
-use contract::{FailureModel, Time};
+use contract::{FailureModel, NodeId, Time};
 pub use process::guest_cpu_time;
 use serde_json::Value;
 
 use self::attempts::{Attempt, until_no_new_loop};
+use self::cluster::ServiceCluster;
 use self::evidence::Evidence;
 pub use self::host::{examine_host, missing_program, named_files};
-use self::supervisor::ServiceSupervisor;
+pub(crate) use crate::faults::kinds as fault_kinds;
+use crate::model::has_patterns;
 use crate::nodes::deployment::Deployment;
+use crate::nodes::node::{self, Console};
 pub use crate::nodes::output::check_pattern;
 use crate::nodes::rehearsal_cache;
 use crate::protocol::{self, Protocol};
@@ -26,11 +29,12 @@ pub use crate::suite::folder::check_test_folder;
 use crate::traffic::Traffic;
 use harness::history::models::call_check;
 use harness::report::limit::{Ask, Unfinished};
-use harness::report::{Ending, RunWarning};
+use harness::report::{Ending, GuestReport, RunWarning};
 use harness::spec::CommandSpec;
 use harness::spec::plan::is_of_swarm;
 use harness::{Harness, RunContext, RunResult, RunSpec};
-use programs::{States, Testbed};
+use program::Node;
+use programs::{ProgramCluster, States, Testbed};
 
 /// Carries out a run of commands.
 ///
@@ -77,10 +81,9 @@ fn supervise(
     let world = Rc::new(harness.world.clone());
     let traffic = Traffic::record(&harness.recorder, &world);
     let records = Rc::clone(&harness.records);
-    let mut deployment = Deployment::new(spec, &world, &harness.recorder);
+    let mut deployment = Deployment::new(spec, &world, &harness.recorder, keeps_output);
     deployment.traps = Rc::clone(&harness.traps);
     deployment.rehearsals = RefCell::new(rehearsals);
-    deployment.output.keeps_all = keeps_output;
     deployment.functions = functions;
     let deployment = Rc::new(deployment);
 
@@ -91,15 +94,12 @@ fn supervise(
         served: spec.served_nodes(),
         protocol: client.map(|client| client.speaks),
     };
-    harness.review =
-        Some(Box::new(move |ending, records, fired, now| evidence.review(ending, records, fired, now)));
-    let supervisor = Rc::new(ServiceSupervisor {
+    let suite = commands.test.as_ref().map(|test| Rc::new(Suite::new(&deployment, spec, test, &records)));
+    let node_program = Rc::new(NodeProgram {
         deployment: Rc::clone(&deployment),
-        suite: commands.test.as_ref().map(|test| Rc::new(Suite::new(&deployment, spec, test, &records))),
+        suite: suite.clone(),
         console: protocol.clone().and_then(Protocol::console),
         served: spec.served_nodes(),
-        cores,
-        shell,
     });
     let names_messages = Cell::new(false);
     let setup = |bed: &mut Testbed| {
@@ -119,41 +119,96 @@ fn supervise(
             // The test's commands record the operations, and the run has no clients.
             bed.driven_clients(|_| Box::pin(async {}), Some(call_check(spec, model)));
         }
-        supervisor.add_servers(bed);
+        node_program.add_versions(bed);
         names_messages.set(bed.names_messages());
     };
-    let mut result = programs::run_on(harness, &setup, FailureModel::MINORITY, exceeded)?;
+    let has_shell = shell.is_some();
+    let cluster = ServiceCluster {
+        programs: ProgramCluster::new(&mut harness, &setup, FailureModel::MINORITY),
+        spec: Rc::clone(&harness.spec),
+        world: harness.world.clone(),
+        deployment: Rc::clone(&deployment),
+        suite,
+        evidence,
+        cores,
+        shell,
+    };
+    let mut result = harness.run_system(cluster, exceeded)?;
     if let Some(traffic) = traffic {
         traffic.decode(&world, names_messages.get());
     }
 
     let mut guests = deployment.report.take();
     guests.output = deployment.output.take_kept();
+    guests.properties = deployment.assertions.properties.take();
     guests.host = commands.host.clone();
-    guests.stalls = deployment.stalls.borrow().stalls(result.report.simulated);
+    guests.stalls = deployment.stalls.stalls(result.report.simulated);
     guests.busy_loops.clone_from(&spec.busy_loops);
-    let was_to_stall = spec.faults().any(|fault| fault.action.kind.stalls_threads() && !is_of_swarm(fault));
-    if result.ending == Ending::Passed && was_to_stall && guests.stalls.is_empty() {
-        result.warnings.insert(RunWarning::NoStall);
-    }
-    if result.ending == Ending::Passed {
-        let exited = deployment.exited_containers().map(|node| deployment.expander.names.of(node));
-        result.warnings.extend(exited.map(RunWarning::ExitedContainer));
-    }
-    if let Ending::Limit(unfinished) = result.ending {
-        guests.unfinished = Some(unfinished);
-    }
-    let has_checks = own_setup.is_some() || protocol.is_some() || commands.test.is_some();
-    let watches_output = deployment.output.has_patterns() || commands.output.converges;
-    if result.ending == Ending::Passed && !has_checks && !watches_output && !deployment.has_asserted.get() {
-        result.warnings.insert(RunWarning::NoChecks);
+    match result.ending {
+        Ending::Passed => {
+            let has_clients = own_setup.is_some() || protocol.is_some();
+            result.warnings.extend(warnings_of_pass(spec, &deployment, &guests, has_clients));
+        }
+        Ending::Limit(unfinished) => guests.unfinished = Some(unfinished),
+        _ => {}
     }
     if let Some(protocol) = protocol {
         protocol.report(&mut records.borrow_mut(), &mut guests);
     }
     result.guests = Some(guests);
     // Another attempt would open the shell again.
-    Ok((result, deployment.new_loop.take().filter(|_| supervisor.shell.is_none())))
+    let new_loop = if has_shell { None } else { deployment.new_loop.take() };
+    Ok((result, new_loop))
+}
+
+fn warnings_of_pass(
+    spec: &RunSpec,
+    deployment: &Deployment,
+    guests: &GuestReport,
+    has_clients: bool,
+) -> Vec<RunWarning> {
+    let Deployment { expander, lifecycle, assertions, .. } = deployment;
+    let exited = lifecycle.exited_containers().map(|node| expander.names.of(node));
+    let mut warnings = Vec::from_iter(exited.map(RunWarning::ExitedContainer));
+    let was_to_stall = spec.faults().any(|fault| fault.action.kind.stalls_threads() && !is_of_swarm(fault));
+    if was_to_stall && guests.stalls.is_empty() {
+        warnings.push(RunWarning::NoStall);
+    }
+    let CommandSpec { test, output, .. } = &expander.commands;
+    let watches_output = has_patterns(output) || output.converges;
+    if !has_clients && test.is_none() && !watches_output && !assertions.are_evaluated() {
+        warnings.push(RunWarning::NoChecks);
+    }
+    warnings
+}
+
+/// The program of every node: it runs a service, or the test.
+struct NodeProgram {
+    deployment: Rc<Deployment>,
+    suite: Option<Rc<Suite>>,
+    console: Option<Rc<dyn Console>>,
+    /// The nodes that clients talk to.
+    served: Vec<NodeId>,
+}
+
+impl NodeProgram {
+    fn add_versions(self: &Rc<Self>, bed: &mut Testbed) {
+        bed.server_versions((0..self.deployment.expander.commands.versions()).map(|version| {
+            let this = Rc::clone(self);
+            let program = move |node: Node| Rc::clone(&this).run(NodeId(node.number()), version);
+            (format!("version {}", version + 1), program)
+        }));
+    }
+
+    async fn run(self: Rc<Self>, node: NodeId, version: usize) -> Result<(), String> {
+        if let Some(suite) = &self.suite
+            && self.deployment.expander.commands.test_on(node).is_some()
+        {
+            return Rc::clone(suite).run().await;
+        }
+        let console = if self.served.contains(&node) { self.console.clone() } else { None };
+        node::run(Rc::clone(&self.deployment), node, version, console).await
+    }
 }
 
 fn add_clients(bed: &mut Testbed, spec: &RunSpec, protocol: Rc<dyn Protocol>) {

@@ -129,7 +129,7 @@ impl Folder {
     /// Each command must succeed in some run of a sweep.
     pub(super) fn declare(&self, deployment: &Deployment) {
         for (_, step) in &self.0 {
-            deployment.report.borrow_mut().properties.declare(&step.property(), PropertyKind::Always);
+            deployment.assertions.properties.borrow_mut().declare(&step.property(), PropertyKind::Always);
         }
     }
 
@@ -177,10 +177,10 @@ impl Session<'_> {
         while let Some((role, step)) =
             suite.folder().draw_with_role(&[Role::ParallelDriver, Role::SerialDriver])
         {
-            suite.deployment.until(|| !drivers.is_reserved.get()).await;
+            suite.deployment.lifecycle.until(|| !drivers.is_reserved.get()).await;
             if *role == Role::SerialDriver {
                 drivers.is_reserved.set(true);
-                suite.deployment.until(|| drivers.running.get() == 0).await;
+                suite.deployment.lifecycle.until(|| drivers.running.get() == 0).await;
             }
             let is_loading = suite.is_loading();
             if is_loading {
@@ -191,7 +191,7 @@ impl Session<'_> {
             if *role == Role::SerialDriver {
                 drivers.is_reserved.set(false);
             }
-            suite.deployment.announce();
+            suite.deployment.lifecycle.announce();
             if !is_loading {
                 return;
             }

@@ -88,14 +88,19 @@ impl Suite {
     pub(crate) async fn run(self: Rc<Self>) -> Result<(), String> {
         let deployment = &self.deployment;
         let session = Session { suite: &self, machine: node::boot_bare(deployment, self.spec.node).await? };
-        if deployment.phase() == Phase::StartUp {
-            deployment.until(|| deployment.are_services_settled()).await;
+        if deployment.lifecycle.phase() == Phase::StartUp {
+            deployment.lifecycle.until(|| deployment.lifecycle.are_services_settled()).await;
             session.prepare().await?;
             self.reach(Progress::Prepared);
-            deployment.until(|| deployment.phase() != Phase::StartUp).await;
+            deployment.lifecycle.until(|| deployment.lifecycle.phase() != Phase::StartUp).await;
         }
         let is_complete = session.load().await;
-        deployment.until(|| deployment.phase() == Phase::Recovery && deployment.are_services_settled()).await;
+        deployment
+            .lifecycle
+            .until(|| {
+                deployment.lifecycle.phase() == Phase::Recovery && deployment.lifecycle.are_services_settled()
+            })
+            .await;
         session.conclude(is_complete).await;
         self.reach(Progress::Done);
         Ok(())
@@ -109,7 +114,7 @@ impl Suite {
     fn folder(&self) -> &Folder {
         self.folder.get_or_init(|| {
             Folder::of_run(&self.deployment, &self.spec).unwrap_or_else(|error| {
-                self.deployment.end(Ending::BadInput(error.to_string()));
+                self.deployment.control.end(Ending::BadInput(error.to_string()));
                 Folder::default()
             })
         })
@@ -117,7 +122,7 @@ impl Suite {
 
     fn reach(&self, progress: Progress) {
         self.progress.set(progress);
-        self.deployment.announce();
+        self.deployment.lifecycle.announce();
     }
 
     fn steps<'a>(&'a self, key: &'static str, texts: &'a [String]) -> impl Iterator<Item = Step> {
@@ -127,7 +132,7 @@ impl Suite {
     }
 
     fn is_loading(&self) -> bool {
-        self.deployment.phase() == Phase::Load
+        self.deployment.lifecycle.phase() == Phase::Load
     }
 
     /// A process takes almost no simulated time to start, so a loop without pauses would never end.
@@ -144,7 +149,7 @@ impl Suite {
         }
         // Their exits are then the only verdict.
         let is_judged = !self.spec.finally.is_empty() || self.history.is_some() || self.has_clients;
-        !is_judged && !self.deployment.has_asserted.get()
+        !is_judged && !self.deployment.assertions.are_evaluated()
     }
 }
 
@@ -165,7 +170,7 @@ impl Session<'_> {
         let Suite { deployment, spec, .. } = &**self.suite;
         let workers = self.workers();
         let is_idle = workers.is_empty();
-        let recovery = deployment.until(|| !self.suite.is_loading()).boxed_local();
+        let recovery = deployment.lifecycle.until(|| !self.suite.is_loading()).boxed_local();
         let unfinished = match select(join_all(workers), recovery).await {
             Either::Left(_) => {
                 if self.suite.may_end_load && !is_idle {
@@ -179,9 +184,9 @@ impl Session<'_> {
             return false;
         }
         let is_complete = timeout(spec.timeout, unfinished).await.is_ok();
-        if !is_complete && !self.suite.has_folder() && !deployment.has_asserted.get() {
+        if !is_complete && !self.suite.has_folder() && !deployment.assertions.are_evaluated() {
             let seconds = spec.timeout.as_secs_f64();
-            deployment.end(Ending::Undecided(format!(
+            deployment.control.end(Ending::Undecided(format!(
                 "`test.run` had not ended {seconds} s after the faults, and nothing else checks the run; add `test.finally`"
             )));
         }

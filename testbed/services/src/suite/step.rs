@@ -13,7 +13,6 @@ use super::Session;
 use super::history::HistoryWriter;
 use crate::nodes::lifecycle::Phase;
 use crate::nodes::machine::{ANSWER_BYTES_MAX, GuestMachine, GuestProcess};
-use crate::nodes::readiness::undecided;
 use harness::report::{Ending, PropertyKind, Violation};
 use harness::text::shown;
 
@@ -89,7 +88,7 @@ impl Session<'_> {
         let step = step.clone();
         let work =
             |machine| async move { run(&Session { suite: &suite, machine }, &step).await }.boxed_local();
-        self.suite.deployment.run_on(node, Box::new(work)).await;
+        self.suite.deployment.errands.run_on(node, Box::new(work)).await;
     }
 
     async fn run_here(&self, step: &Step, worker: usize) {
@@ -114,18 +113,18 @@ impl Session<'_> {
         let message = format!("`{}` did not end within `test.timeout`, {} s", step.text, limit.as_secs_f64());
         let violation = self.violation(step, &running.process, message, Some("timeout"));
         let deployment = &self.suite.deployment;
-        if deployment.phase() == Phase::StartUp {
-            deployment.end(undecided(violation));
+        if deployment.lifecycle.phase() == Phase::StartUp {
+            deployment.control.end(deployment.control.undecided(violation));
         } else {
-            deployment.evaluate(&step.property(), PropertyKind::Always, false);
-            deployment.fail(step.node.into(), violation);
+            deployment.assertions.evaluate(&step.property(), PropertyKind::Always, false);
+            deployment.control.fail(step.node.into(), violation);
         }
         pending().await
     }
 
     async fn start(&self, step: &Step, worker: usize) -> RunningStep<'_> {
         let deployment = Rc::clone(&self.suite.deployment);
-        deployment.output.mark(deployment.now(), step.node.into(), format!("runs `{}`", step.text));
+        deployment.control.mark(step.node.into(), format!("runs `{}`", step.text));
         let mut command = step.command.clone();
         // The times of a history are those of its lines, so these must not wait in a buffer.
         command.has_terminal = true;
@@ -134,17 +133,18 @@ impl Session<'_> {
         let reader = Rc::clone(&process);
         drop(spawn(async move {
             while let Some(line) = reader.child.stdout.line(ANSWER_BYTES_MAX).await {
-                match writer.as_mut().map_or(Ok(false), |writer| writer.take(deployment.now(), &line)) {
+                match writer.as_mut().map_or(Ok(false), |writer| writer.take(deployment.control.now(), &line))
+                {
                     Ok(true) => {}
                     Ok(false) => reader.record(&deployment, &line),
                     Err(why) => {
                         let what = format!("the test printed an invalid event: {why}: {}", shown(&line));
-                        deployment.end(Ending::BadInput(what));
+                        deployment.control.end(Ending::BadInput(what));
                     }
                 }
             }
             if let Some(writer) = writer {
-                writer.close(deployment.now());
+                writer.close(deployment.control.now());
             }
         }));
         RunningStep { machine: &self.machine, process, has_exited: false }
@@ -152,7 +152,7 @@ impl Session<'_> {
 
     async fn judge(&self, step: &Step, process: &GuestProcess, exit: Exit) {
         let deployment = &self.suite.deployment;
-        deployment.evaluate(&step.property(), PropertyKind::Always, exit == Exit::Status(0));
+        deployment.assertions.evaluate(&step.property(), PropertyKind::Always, exit == Exit::Status(0));
         if exit == Exit::Status(0) {
             return;
         }
@@ -160,7 +160,7 @@ impl Session<'_> {
         let reason = error.as_ref().map_or(String::new(), |(line, _)| format!(": {line}"));
         let message = format!("`{}` {exit}{reason}", step.text);
         let violation = self.violation(step, process, message, error.as_ref().map(|(_, gist)| gist.as_str()));
-        deployment.fail(step.node.into(), violation);
+        deployment.control.fail(step.node.into(), violation);
         pending().await
     }
 
@@ -175,7 +175,7 @@ impl Session<'_> {
         let mut violation = Violation::new("test", message).with_shape(shape);
         process.excerpt.borrow().add_to(&mut violation, "the command");
         // A request that fails has its cause in a server.
-        self.suite.deployment.add_last_errors(Some(step.node), &mut violation);
+        self.suite.deployment.output.add_last_errors(Some(step.node), &mut violation);
         violation
     }
 }

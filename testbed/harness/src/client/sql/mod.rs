@@ -39,6 +39,10 @@ pub trait ClientMachine {
     fn connect(&self, node: NodeId) -> LocalBoxFuture<'_, io::Result<Box<dyn Socket>>>;
     /// Receives the reason why a transaction failed.
     fn note_failure(&self, _reason: String) {}
+    /// Whether the server looks for a duplicate key in the transaction's snapshot, as the built-in ones do.
+    fn checks_snapshot_for_duplicates(&self) -> bool {
+        true
+    }
 }
 
 /// A connection to a server.
@@ -65,7 +69,7 @@ pub async fn run_client(
     let nodes = NodeRing::of(&spec);
     let mut client = SqlClient {
         begin: format!("BEGIN ISOLATION LEVEL {}", isolation_level(&sql, store, &programs)),
-        checks_snapshot_for_duplicates: spec.system.commands.is_none(),
+        checks_snapshot_for_duplicates: machine.checks_snapshot_for_duplicates(),
         set_up: programs.set_up(),
         node: nodes.first_of(me),
         nodes,
@@ -108,7 +112,7 @@ struct SqlClient {
     records: SharedRecords,
     sql: SqlSpec,
     begin: String,
-    /// The built-in servers do. Others may look at the latest rows.
+    /// Otherwise the server may look at the latest rows.
     checks_snapshot_for_duplicates: bool,
     /// The statements that create each of the workload's tables, until the client knows that it exists.
     set_up: Vec<String>,

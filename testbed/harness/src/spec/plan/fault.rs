@@ -9,9 +9,9 @@ use rand::Rng;
 use serde::{Deserialize, Serialize};
 use sim::fault::Parameters;
 
-use super::kind::{Kind, Measure, Setting, Word};
+use super::kind::{Kind, KindInfo, Measure, Setting, Word};
 use super::predicate::Predicate;
-use super::{Draw, Drawable, Targets};
+use super::{Draw, Drawable, Target, Targets};
 
 /// A fault, and when it strikes.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -31,9 +31,23 @@ pub fn origin(name: &str) -> &str {
     name.split_once('#').map_or(name, |(origin, _)| origin)
 }
 
+const SWARM_PREFIX: &str = "swarm-";
+
 /// The name of a swarm's faults of this kind.
 pub fn swarm_name(kind: Kind) -> String {
-    format!("swarm-{kind}")
+    kind.info().swarm_name()
+}
+
+impl KindInfo {
+    /// Whether it describes one of a system's [own faults](crate::spec::FaultDetails::own_kind).
+    pub fn is_own(&self) -> bool {
+        self.name != self.kind.info().name
+    }
+
+    /// The name of a swarm's faults of this kind.
+    pub fn swarm_name(&self) -> String {
+        format!("{SWARM_PREFIX}{}", self.name)
+    }
 }
 
 /// The name of a swarm's faults that run this command of the operator.
@@ -44,7 +58,8 @@ pub fn swarm_name_of_operator(operator: &str) -> String {
 /// Whether a swarm has drawn the fault. Only its name can tell, because a released [`PlannedFault`] gains no field.
 pub fn is_of_swarm(fault: &PlannedFault) -> bool {
     match fault.action.kind {
-        Kind::Operator => fault.name.starts_with(&swarm_name_of_operator("")),
+        // Each operator's command, and each of a system's own faults, has a name of its own.
+        Kind::Operator => fault.name.starts_with(SWARM_PREFIX),
         kind => origin(&fault.name) == swarm_name(kind),
     }
 }
@@ -147,6 +162,11 @@ impl Action {
                 )
             }
         }
+    }
+
+    /// The nodes that it names. Roles are left out.
+    pub(crate) fn nodes(&self) -> Vec<NodeId> {
+        self.aim.targets().into_iter().filter_map(Target::node).collect()
     }
 
     /// Returns a copy with every magnitude drawn and the same targets.

@@ -105,10 +105,6 @@ impl CallContext {
 }
 
 impl RunSpec {
-    fn speaks(&self, protocol: ClientProtocol) -> bool {
-        self.system.commands.as_ref().is_some_and(|commands| commands.client.speaks == protocol)
-    }
-
     fn call_form(&self) -> Option<CallForm> {
         CallForm::of(&self.workloads.first()?.kind, self.speaks(ClientProtocol::Lines))
     }

@@ -46,10 +46,10 @@ impl<'a> KeyValueClient<'a> {
         };
         let ret = result.map_err(|why| {
             let why = format!("the answer to {op} {why}: {}", shown(&reply.to_string()));
-            deployment.end(Ending::BadInput(why.clone()));
+            deployment.control.end(Ending::BadInput(why.clone()));
             Failure::Unknown(why)
         })?;
-        deployment.writes.borrow_mut().acknowledge(deployment.now(), node, op, &ret);
+        deployment.writes.borrow_mut().acknowledge(deployment.control.now(), node, op, &ret);
         Ok(ret)
     }
 }
@@ -81,7 +81,7 @@ impl Client<Op> for KeyValueClient<'_> {
         let (least, most) = spec.plan_of(*me).retry_after;
         let mut rng = Keys::new(spec.seed).stream(Purpose::new("resend"), me.0.into());
         rng.set_stream(id);
-        deployment.writes.borrow_mut().invoke(deployment.now(), op);
+        deployment.writes.borrow_mut().invoke(deployment.control.now(), op);
         loop {
             // The position moves on first, so that the operation after a timeout asks another node.
             let position = self.position % network.nodes.len();

@@ -100,12 +100,10 @@ impl Relay {
     fn fail(&self, kind: &str, what: &str, evidence: Vec<String>) {
         let deployment = &self.maelstrom.deployment;
         let message = format!("{} {what}", self.network().name_of(self.node));
-        let mut violation = Violation::new("protocol", message)
-            .with_shape(kind)
-            .with_nodes([self.node])
-            .with_evidence(evidence);
+        let mut violation =
+            Violation::new("protocol", message).with_shape(kind).with_nodes([self.node]).with_facts(evidence);
         deployment.output.add_last_lines(self.node.into(), &mut violation);
-        deployment.end(Ending::Violation(violation));
+        deployment.control.end(Ending::Violation(violation));
     }
 
     async fn receive(&self) {
@@ -155,6 +153,7 @@ impl Relay {
                 return self
                     .maelstrom
                     .deployment
+                    .output
                     .record_line(&Node::current(), String::from_utf8_lossy(line).trim_end());
             }
             Err(error) if object().is_some() => {
@@ -187,13 +186,13 @@ impl Relay {
     /// Counts a message of the node, and ends the run in a storm. The budget of events would take hours to do that.
     fn count(&self, message: &Message) {
         let deployment = &self.maelstrom.deployment;
-        let now = deployment.now();
+        let now = deployment.control.now();
         if now.since(self.recent.borrow().since) >= STORM_WINDOW {
             self.recent.replace(RecentMessages { since: now, count: 0 });
         }
         self.recent.borrow_mut().count += 1;
         if self.is_storming() {
-            deployment.end(Ending::Undecided(format!(
+            deployment.control.end(Ending::Undecided(format!(
                 "a storm of messages: {} sent {} within a second, the last of type {} to {}; \
                  if that is meant, raise maelstrom.storm-limit",
                 self.network().name_of(self.node),

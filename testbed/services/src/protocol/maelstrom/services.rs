@@ -139,7 +139,7 @@ pub(super) async fn serve(maelstrom: Rc<Maelstrom>, mut rng: ChaCha8Rng) {
             continue;
         }
         let delay = written.map(|written| {
-            services.transfer(&dest, written + value_bytes(&body), maelstrom.deployment.now())
+            services.transfer(&dest, written + value_bytes(&body), maelstrom.deployment.control.now())
         });
         let maelstrom = Rc::clone(&maelstrom);
         let mailbox = Rc::clone(&mailbox);

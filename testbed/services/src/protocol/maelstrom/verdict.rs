@@ -40,13 +40,15 @@ pub(super) fn judge(maelstrom: &Maelstrom, model: AnyModel, records: &mut Record
     let last_failure = || records.last_failure.as_ref().map(|reason| format!("the last failure: {reason}"));
     if let (Ending::Violation(finding), Some(flaw)) = (&mut verdict, flaw) {
         let is_refusal = matches!(&flaw, Flaw::Object(reason) if reason.kind == "refused");
-        finding.evidence.extend(last_failure().filter(|_| is_refusal));
-        finding.evidence.extend(overlooked_by_maelstrom(model, history, &flaw).map(str::to_owned));
+        if is_refusal {
+            finding.add_all(last_failure());
+        }
+        finding.add_all(overlooked_by_maelstrom(model, history, &flaw));
     }
     figures.workload_verdict = Some(verdict.clone().into());
     if have_clients_finished && !matches!(verdict, Ending::Violation(_)) {
-        let unavailable = unavailability(&figures, &maelstrom.settings)
-            .map(|finding| finding.with_evidence(last_failure().into_iter().collect()));
+        let unavailable =
+            unavailability(&figures, &maelstrom.settings).map(|finding| finding.with_facts(last_failure()));
         verdict =
             unavailable.or_else(|| excess(&figures, &maelstrom.settings)).map_or(verdict, Ending::Violation);
     }

@@ -1,14 +1,18 @@
-//! The types and functions of version 0.2.0 that have successors, and the conversions between them.
+//! The released types and functions that have successors, and the conversions between them.
 //!
 //! Programs may construct these types, so their fields are fixed. Each is also exported at its released path. Only this
-//! file packs data into strings or passes observers through the current thread.
+//! module packs data into strings or passes observers through the current thread.
 //!
 //! | Released | Successor |
 //! |---|---|
 //! | [`Plan`], [`EnginePlan`] | [`RunSpec`], [`EngineSpec`] |
 //! | [`RunOptions`], [`record`], [`collect`] | [`RunContext`] |
 //! | [`Run`] | [`RunResult`] |
+//! | [`SystemUnderTest`], [`FaultTarget`] | [`System`](crate::System), [`Nodes`](crate::nemesis::Nodes) |
 //! | [`Moment`], [`Measure`] | [`Sample`] |
+
+mod adapter;
+mod system;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -26,12 +30,14 @@ use sim::WorldStats;
 use sim::config::{Machine, WorldConfig, WorldSettings};
 use timeline::{Recorder, Timeline};
 
+use self::adapter::{Access, Adapter};
+pub use self::system::{FaultTarget, SystemUnderTest};
 use crate::harness::context::{RunContext, RunResult, TraceSink};
 use crate::harness::recording::{NotRecorded, recording};
 use crate::history::records::{Recorded, Records, TransactionHistory};
 use crate::measure::counts::{Operations, Seen, Storage, TransactionCounts};
 use crate::measure::{Claim, Expectation, Gauges, MEASURES, Sample, TimingLog, Window};
-use crate::nemesis::{FaultTarget, Nemesis, SharedAlarms};
+use crate::nemesis::{Nemesis, SharedAlarms};
 use crate::observe::Logging;
 use crate::report::{Fired, Report};
 use crate::spec::plan::{
@@ -522,7 +528,11 @@ impl Nemesis {
             steps: Default::default(),
             lock_holders: Box::new(Vec::new),
         };
-        Self::of_spec(&plan.into(), model, drift_bound, feeds, recorder, ground)
+        let spec = plan.into();
+        let system = Adapter(RefCell::new(Access::Shared(ground)));
+        let mut nemesis = Self::of_spec(&spec, model, drift_bound, feeds, recorder, &system);
+        nemesis.begin(&spec, &system);
+        nemesis
     }
 }
 

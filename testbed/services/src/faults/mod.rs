@@ -1,0 +1,47 @@
+//! The faults that services carry out themselves.
+//!
+//! To add one, implement [`ServiceFault`] in a file here, and give it a row in [`FAULTS`]. Scenarios, swarms, hunts,
+//! shrinking, `seedbed list faults` and the manual follow from the row.
+
+mod operator;
+
+use std::rc::Rc;
+
+use contract::NodeId;
+use futures::future::LocalBoxFuture;
+use harness::nemesis::OwnFault;
+use harness::plan::{KINDS, Kind, KindInfo};
+use timeline::Sentence;
+
+use crate::nodes::deployment::Deployment;
+
+/// Each fault's name and keys, and its implementation. Every row has the kind `operator` and the scope `Nodes`.
+static FAULTS: &[(KindInfo, &dyn ServiceFault)] =
+    &[(KINDS[Kind::Operator as usize], &operator::OperatorCommand)];
+
+/// Work that runs on a node's machine. A crash of the node ends it.
+type Task = LocalBoxFuture<'static, ()>;
+
+/// Each method stands for that of [`OwnFaults`](harness::nemesis::OwnFaults) with its name.
+pub(crate) trait ServiceFault: Sync {
+    fn refusal(&self, _fault: &OwnFault, _deployment: &Deployment) -> Option<Sentence> {
+        None
+    }
+
+    fn describe(&self, fault: &OwnFault, node: NodeId) -> Sentence;
+
+    fn begin(&self, fault: &OwnFault, node: NodeId, deployment: &Rc<Deployment>) -> Option<Task>;
+
+    fn end(&self, _fault: &OwnFault, _node: NodeId, _deployment: &Deployment) {}
+}
+
+/// The kinds of these faults.
+pub(crate) fn kinds() -> impl Iterator<Item = &'static KindInfo> {
+    FAULTS.iter().map(|(info, _)| info)
+}
+
+/// `None` if the fault comes from the replay of a later version.
+pub(crate) fn implementation(fault: &OwnFault) -> Option<&'static dyn ServiceFault> {
+    let name = fault.details.own_kind.as_deref().unwrap_or(Kind::Operator.info().name);
+    FAULTS.iter().find(|(info, _)| info.name == name).map(|(_, implementation)| *implementation)
+}
