@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use run::commands::fault_kinds;
+
 use super::check::ScenarioBounds;
 use super::decode::WithSpan;
 use super::diagnostic::{ProblemList, Span};
@@ -56,7 +58,7 @@ pub(crate) enum FaultTiming {
 #[derive(Clone, Debug)]
 pub(crate) struct SwarmSpec {
     pub(crate) kinds: Vec<Kind>,
-    /// The commands that the kind `operator` stands for.
+    /// The operator's commands and the services' own faults that the kind `operator` stands for.
     pub(crate) operators: Vec<SwarmOperator>,
     pub(crate) on: Draw<Proportion>,
     pub(crate) every: Draw<Duration>,
@@ -83,7 +85,7 @@ pub(super) fn check(
         if !taken.insert(name.clone()) {
             problems.add::<()>(place.clone(), format!("another fault is named `{name}` too"));
         }
-        let info = kind(&fault.kind.value).info();
+        let info = kind_info(&fault.kind.value);
         check_inapplicable_keys(fault, info, problems);
         check_program(&fault.kind, bounds, problems);
         if info.kind == Kind::Chance {
@@ -146,12 +148,17 @@ pub fn keys(info: &KindInfo) -> Vec<&'static str> {
     let length = length_key(info.length);
     let measures = info.measures.iter().map(|(measure, ..)| measure.name());
     let settings = info.settings.iter().map(|(setting, _)| setting.name());
-    aim.iter().copied().chain(length).chain(measures).chain(settings).chain(detail_key(info.kind)).collect()
+    aim.iter().copied().chain(length).chain(measures).chain(settings).chain(detail_key(info)).collect()
 }
 
 /// The key that only a fault of this kind on commands has.
-pub(super) fn detail_key(kind: Kind) -> Option<&'static str> {
-    if kind == Kind::Operator { Some("operator") } else { kind.damages_files().then_some("files") }
+pub(super) fn detail_key(info: &KindInfo) -> Option<&'static str> {
+    if is_operator(info) { Some("operator") } else { info.kind.damages_files().then_some("files") }
+}
+
+/// Whether the kind runs a command of the operator. The services' own faults have the same [`Kind`].
+pub(super) fn is_operator(info: &KindInfo) -> bool {
+    info.kind == Kind::Operator && !info.is_own()
 }
 
 /// Reports keys that do not apply to the fault's kind or schedule.
@@ -193,14 +200,14 @@ fn check_inapplicable_keys(fault: &Fault, info: &KindInfo, problems: &mut Proble
 
 /// Reports a program-only fault in a cluster that runs a protocol.
 fn check_program(name: &WithSpan<ValidatedName<Faults>>, bounds: ScenarioBounds, problems: &mut ProblemList) {
-    if kind(&name.value).is_of_commands() && !bounds.commands {
+    if kind_info(&name.value).kind.is_of_commands() && !bounds.commands {
         let message = format!("`{}` is for Linux programs", name.value.text);
         problems.add_with_help::<()>(
             name.span.clone(),
             message,
             "add a table [service.NAME], or `cluster.command`",
         );
-    } else if kind(&name.value).is_of_programs() && !bounds.programs {
+    } else if kind_info(&name.value).kind.is_of_programs() && !bounds.programs {
         let message = format!("`{}` is for programs, and this cluster runs a protocol", name.value.text);
         problems.add_with_help::<()>(name.span.clone(), message, "name a program by `cluster.program`");
     }
@@ -333,12 +340,8 @@ fn check_end(
     problems.add_with_help(lasts.span.clone(), message, "shorten `for`, or lengthen `budget.time`")
 }
 
-pub(super) fn kind(name: &ValidatedName<Faults>) -> Kind {
-    KINDS
-        .iter()
-        .find(|info| info.name == name.text)
-        .expect("the fault kind was validated during decoding")
-        .kind
+pub(super) fn kind_info(name: &ValidatedName<Faults>) -> &'static KindInfo {
+    fault_kinds().find(|info| info.name == name.text).expect("the fault kind was validated during decoding")
 }
 
 fn action(
@@ -367,7 +370,7 @@ fn action(
             }
         },
     };
-    let mut measures: Measures = info.kind.usual();
+    let mut measures: Measures = info.usual();
     measures.extend(fault.parameters.measures.iter().map(|(measure, at)| (*measure, at.value.clone())));
     let mut settings = Settings::new();
     for (setting, at) in &fault.parameters.settings {
@@ -391,7 +394,7 @@ fn action(
 /// Validates the swarm.
 pub(super) fn check_swarm(
     swarm: &WithSpan<Swarm>,
-    operators: Vec<SwarmOperator>,
+    mut operators: Vec<SwarmOperator>,
     bounds: ScenarioBounds,
     problems: &mut ProblemList,
 ) -> Option<SwarmSpec> {
@@ -414,22 +417,27 @@ pub(super) fn check_swarm(
     if swarm.at_once.value.min() == 0 {
         return problems.add(swarm.at_once.span.clone(), "`at-once` must be at least 1");
     }
-    let mut kinds: Vec<Kind> = match &swarm.kinds {
-        Some(kinds) => kinds.iter().map(|name| kind(&name.value)).collect(),
-        None => {
-            KINDS.iter().map(|info| info.kind).filter(|kind| is_usual(*kind, &operators, bounds)).collect()
-        }
+    let mut drawn = match swarm.kinds {
+        Some(_) => Vec::new(),
+        None => Vec::from_iter(KINDS.iter().filter(|info| is_usual(info.kind, &operators, bounds))),
     };
+    drawn.extend(swarm.kinds.iter().flatten().map(|name| kind_info(&name.value)));
     let mut listed = swarm.kinds.iter().flatten().chain(&swarm.more_kinds);
-    if let Some(name) = listed.find(|name| kind(&name.value) == Kind::Operator && operators.is_empty()) {
+    if let Some(name) = listed.find(|name| is_operator(kind_info(&name.value)) && operators.is_empty()) {
         let help = "add a table [operator.NAME]";
         problems.add_with_help::<()>(name.span.clone(), "there is no operator's command to draw", help);
     }
-    for more in swarm.more_kinds.iter().map(|name| kind(&name.value)) {
-        if !kinds.contains(&more) {
-            kinds.push(more);
+    for more in swarm.more_kinds.iter().map(|name| kind_info(&name.value)) {
+        if drawn.iter().all(|info| info.name != more.name) {
+            drawn.push(more);
         }
     }
+    if !drawn.iter().any(|info| is_operator(info)) {
+        operators.clear();
+    }
+    let own = drawn.iter().filter(|info| info.is_own());
+    operators.extend(own.map(|info| SwarmOperator::of_own_fault(info, &swarm.lasts.value.0)));
+    let kinds = drawn.iter().map(|info| info.kind).collect();
     Some(SwarmSpec {
         kinds,
         operators,

@@ -8,10 +8,10 @@ use run::spec::{CommandSpec, FaultDetails};
 
 use super::decode::{OneOrMany, WithSpan, section};
 use super::diagnostic::{ProblemList, Span, suggest};
-use super::fault::{check_name, fault_names, kind};
+use super::fault::{check_name, fault_names, is_operator, kind_info};
 use super::sections::{Fault, File};
 use super::target::{Endpoint, PartitionGroups, TargetList};
-use crate::plan::{Action, Kind, Measures, Settings, Target, Targets, swarm_name_of_operator};
+use crate::plan::{Action, Draw, Kind, KindInfo, Length, Target, Targets, swarm_name_of_operator};
 
 section! {
     /// A command of the operator, such as a compaction. The fault `operator` runs it on a node.
@@ -30,25 +30,38 @@ section! {
     }
 }
 
-/// An operator's command, as a swarm draws it.
+/// An operator's command or a fault of the services' own, as a swarm draws it.
 #[derive(Clone, Debug)]
 pub(crate) struct SwarmOperator {
     /// The name of its faults.
     pub(crate) name: String,
-    targets: Vec<Target>,
+    action: Action,
 }
 
 impl SwarmOperator {
-    pub(crate) fn action(&self) -> Action {
-        let aim = Targets::Nodes(self.targets.clone());
-        Action {
-            kind: Kind::Operator,
-            aim,
-            measures: Measures::new(),
-            settings: Settings::new(),
-            lasts: None,
-        }
+    fn new(name: String, info: &KindInfo, targets: Vec<Target>) -> Self {
+        let settings =
+            info.settings.iter().map(|(setting, words)| (*setting, Draw::OneOf(words.to_vec()))).collect();
+        let aim = Targets::Nodes(targets);
+        Self { name, action: Action { kind: info.kind, aim, measures: info.usual(), settings, lasts: None } }
     }
+
+    pub(super) fn of_own_fault(info: &KindInfo, lasts: &Draw<Duration>) -> Self {
+        let mut own = Self::new(info.swarm_name(), info, vec![Target::Random]);
+        own.action.lasts = (info.length != Length::Instant).then(|| lasts.clone());
+        own
+    }
+
+    pub(crate) fn action(&self) -> Action {
+        self.action.clone()
+    }
+}
+
+/// The details with which every fault of a kind begins.
+fn details_of(info: &KindInfo) -> FaultDetails {
+    let mut details = FaultDetails::default();
+    details.own_kind = info.is_own().then(|| info.name.to_owned());
+    details
 }
 
 /// The facts about faults that only a scenario with commands has.
@@ -77,15 +90,25 @@ pub(super) fn resolve(
         let details = resolver.operator(name, operator);
         if operator.is_in_swarm {
             let targets = operator.target.value.0.iter().filter_map(|target| target.value.node()).collect();
-            resolved.operators.push(SwarmOperator { name: swarm_name_of_operator(&name.value), targets });
+            resolved.operators.push(SwarmOperator::new(
+                swarm_name_of_operator(&name.value),
+                Kind::Operator.info(),
+                targets,
+            ));
             resolved.details.insert(swarm_name_of_operator(&name.value), details.clone());
         }
         operators.insert(name.value.as_str(), (details, &operator.target));
     }
+    let in_swarm =
+        file.swarm.iter().flat_map(|swarm| swarm.value.kinds.iter().flatten().chain(&swarm.value.more_kinds));
+    for info in in_swarm.map(|name| kind_info(&name.value)).filter(|info| info.is_own()) {
+        resolved.details.insert(info.swarm_name(), details_of(info));
+    }
     for (name, WithSpan { value: fault, span }) in fault_names(&file.faults).into_iter().zip(&mut file.faults)
     {
-        let mut details = FaultDetails::default();
-        if kind(&fault.kind.value) == Kind::Operator {
+        let info = kind_info(&fault.kind.value);
+        let mut details = details_of(info);
+        if is_operator(info) {
             let named = fault.operator.as_ref().or(fault.name.as_ref());
             match named.and_then(|name| operators.get(name.value.as_str())) {
                 Some((of_operator, target)) => {
@@ -167,7 +190,7 @@ impl Resolver<'_> {
     }
 
     fn fault(&mut self, fault: &mut Fault, details: &mut FaultDetails) {
-        let kind = kind(&fault.kind.value);
+        let kind = kind_info(&fault.kind.value).kind;
         if let Some(among) = &fault.among {
             details.among = Some(self.replicas(among));
         }
@@ -201,16 +224,15 @@ impl Resolver<'_> {
     fn check_reach(&mut self, target: Endpoint, span: &Span, kind: Kind, details: &FaultDetails) {
         let Some((node, commands)) = target.node().and_then(Target::node).zip(self.commands) else { return };
         let name = commands.node_names().of(node);
-        let is_spared = commands.replica(node).is_some_and(|(service, _)| {
-            service.is_spared || service.spared_part.is_some_and(|part| part.covers(kind))
-        });
+        let is_spared =
+            commands.replica(node).is_some_and(|(service, _)| service.is_spared_from(kind, details));
         if details.among.as_ref().is_some_and(|among| !among.contains(&node)) {
             self.refuse(
                 span,
                 format!("{name} is no replica of the services in `among`"),
                 "leave one of the two out",
             );
-        } else if is_spared && kind != Kind::Operator {
+        } else if is_spared {
             self.refuse(
                 span,
                 format!("{name} is spared from faults"),

@@ -13,7 +13,7 @@ use super::decode::{Decode, TomlValue, mismatch};
 use super::diagnostic::{ProblemList, nearest, suggest};
 use super::scalar::ScalarValue;
 use crate::metrics::METRICS;
-use crate::plan::{AwaitedCall, Drawable, KINDS};
+use crate::plan::{AwaitedCall, Drawable};
 use crate::registry::{self, Named};
 use crate::report::SITUATIONS;
 use crate::spec::KeyDistribution;
@@ -219,7 +219,7 @@ sets! {
     /// Invariant monitors.
     Monitors, "monitor", of(registry::MONITORS);
     /// Fault kinds.
-    Faults, "fault", KINDS.iter().map(|info| info.name).collect();
+    Faults, "fault", run::commands::fault_kinds().map(|info| info.name).collect();
     /// The protocols of the clients of commands.
     ClientProtocols, "client protocol", run::spec::ClientProtocol::NAMES.to_vec();
     /// The maps of neighbours in Maelstrom's `broadcast`.

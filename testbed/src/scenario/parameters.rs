@@ -12,7 +12,8 @@ use super::fault;
 use super::scalar::{
     BitRate, ByteSize, ClockDriftPpm, Multiplier, Proportion, RandomizableField, ScalarValue,
 };
-use crate::plan::{Draw, KINDS, KindInfo, Measure, Setting, Unit, Word};
+use crate::commands::fault_kinds;
+use crate::plan::{Draw, KindInfo, Measure, Setting, Unit, Word};
 
 /// The kind-specific values given for one fault.
 #[derive(Clone, Debug)]
@@ -110,7 +111,7 @@ impl JsonSchema for FaultParameters {
             });
             add(setting.name(), setting.about(), json_schema!({"anyOf": [word, one_of]}));
         }
-        let own: Vec<Schema> = KINDS.iter().map(own).collect();
+        let own: Vec<Schema> = fault_kinds().map(own).collect();
         json_schema!({"type": "object", "properties": properties, "allOf": own})
     }
 }
@@ -128,7 +129,7 @@ fn own(info: &KindInfo) -> Schema {
 
 /// The values of a setting, over all fault kinds.
 fn words(setting: Setting) -> Vec<&'static str> {
-    let settings = KINDS.iter().flat_map(|info| info.settings).filter(|(known, _)| *known == setting);
+    let settings = fault_kinds().flat_map(|info| info.settings).filter(|(known, _)| *known == setting);
     let mut words: Vec<Word> = settings.flat_map(|(_, words)| *words).copied().collect();
     words.sort();
     words.dedup();

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::fault::{detail_key, length_key};
-use crate::plan::{KINDS, Measure, Scope, Setting, Unit, Word};
+use crate::plan::{Measure, Scope, Setting, Unit, Word};
 use crate::units::{format_bit_rate, format_bytes, format_duration};
 
 const HEAD: &str = "\
@@ -25,7 +25,7 @@ fn range((measure, least, most): (Measure, f64, f64)) -> String {
 /// Markdown tables of all kinds of faults and of their keys.
 pub fn reference() -> String {
     let mut text = HEAD.to_owned();
-    for info in KINDS {
+    for info in run::commands::fault_kinds() {
         let strikes = match info.scope {
             Scope::Groups => "groups",
             Scope::Links => "links",
@@ -37,7 +37,7 @@ pub fn reference() -> String {
             let words: Vec<_> = words.iter().map(|word| word.name()).collect();
             format!("`{}`: {}", setting.name(), words.join(", "))
         };
-        let detail = detail_key(info.kind).map(|key| format!("`{key}`"));
+        let detail = detail_key(info).map(|key| format!("`{key}`"));
         let keys = Vec::from_iter(
             lasts.into_iter().chain(measures).chain(info.settings.iter().map(setting)).chain(detail),
         );

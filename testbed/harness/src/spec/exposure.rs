@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim::code::CodePlace;
 
 use super::plan::{Kind, origin};
-use super::{RunSpec, SparedPart};
+use super::{CommandSpec, RunSpec};
 
 /// The keys of a fault that a released [`Action`](super::plan::Action) has no field for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,6 +51,11 @@ impl FaultDetails {
         glob::Pattern::new(pattern).map(drop).map_err(|error| error.msg)
     }
 
+    /// Whether a fault of this kind runs an operator's command.
+    pub(super) fn is_of_operator(&self, kind: Kind) -> bool {
+        kind == Kind::Operator && self.own_kind.is_none()
+    }
+
     /// Whether it may damage a path of a node's disk.
     pub(crate) fn covers(&self, path: &str) -> bool {
         let Some(files) = &self.files else { return true };
@@ -67,49 +72,26 @@ impl FaultDetails {
 #[derive(Clone, Debug)]
 pub struct Exposure {
     nodes: u16,
-    /// The replicas of spared services.
-    spared: Vec<NodeId>,
-    spared_parts: BTreeMap<NodeId, SparedPart>,
-    /// The test's machine, if only its network is exposed.
-    spared_machine: Option<NodeId>,
+    commands: Option<Box<CommandSpec>>,
     details: BTreeMap<String, FaultDetails>,
 }
 
 impl Exposure {
     /// The exposure of a run's nodes.
     pub fn of(spec: &RunSpec) -> Self {
-        let commands = spec.system.commands.as_deref();
-        let mut spared = Vec::new();
-        let mut spared_parts = BTreeMap::new();
-        for (service, nodes) in commands.into_iter().flat_map(|commands| commands.placed_services()) {
-            spared_parts.extend(nodes.iter().filter_map(|node| Some((*node, service.spared_part?))));
-            spared.extend(nodes.into_iter().filter(|_| service.is_spared));
-        }
-        let test = commands.and_then(|commands| commands.test.as_ref());
-        spared.extend(test.filter(|test| test.is_idle()).map(|test| test.node));
         Self {
             nodes: spec.world.nodes,
-            spared,
-            spared_parts,
-            spared_machine: test.filter(|test| test.is_spared).map(|test| test.node),
+            commands: spec.system.commands.clone(),
             details: spec.fault_details.clone(),
         }
     }
 
     /// The nodes that a fault with this name may strike, in order.
     pub fn candidates(&self, name: &str, kind: Kind) -> Vec<NodeId> {
-        let details = self.details(name);
-        let among = details.and_then(|details| details.among.as_ref());
-        let is_own = details.is_some_and(|details| details.own_kind.is_some());
-        // An operator's command breaks nothing, so it runs on a spared service too.
-        let is_harmless = kind == Kind::Operator && !is_own;
-        let part = if kind.is_of_network() { SparedPart::Network } else { SparedPart::Machine };
+        let details = self.details(name).cloned().unwrap_or_default();
         let mut nodes = Vec::from_iter((1..=self.nodes).map(NodeId));
-        nodes.retain(|node| among.is_none_or(|among| among.contains(node)));
-        nodes.retain(|node| part == SparedPart::Network || self.spared_machine != Some(*node));
-        if !is_harmless {
-            nodes.retain(|node| !self.spared.contains(node) && self.spared_parts.get(node) != Some(&part));
-        }
+        nodes.retain(|node| details.among.as_ref().is_none_or(|among| among.contains(node)));
+        nodes.retain(|node| !self.commands.as_ref().is_some_and(|it| it.spares(*node, kind, &details)));
         nodes
     }
 

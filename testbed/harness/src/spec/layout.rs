@@ -5,7 +5,8 @@
 use contract::{Membership, NodeId};
 use timeline::NodeNames;
 
-use super::{ClientProtocol, CommandSpec, RunSpec, ServiceSpec, TestSpec};
+use super::plan::Kind;
+use super::{ClientProtocol, CommandSpec, FaultDetails, RunSpec, ServiceSpec, TestSpec};
 
 impl CommandSpec {
     /// Each service with its nodes.
@@ -34,6 +35,16 @@ impl CommandSpec {
     pub fn fixed_nodes(&self) -> Option<u16> {
         let last_replica = || self.placed_services().last().and_then(|(_, nodes)| nodes.last().copied());
         self.test.as_ref().map(|test| test.node).or_else(last_replica).map(|node| node.0)
+    }
+
+    /// Whether a fault of this kind leaves a node alone.
+    pub(super) fn spares(&self, node: NodeId, kind: Kind, details: &FaultDetails) -> bool {
+        match self.test_on(node) {
+            // An operator's command may run there, but no fault is wasted on a machine that runs nothing.
+            Some(test) if test.is_idle() && !details.is_of_operator(kind) => true,
+            Some(test) => test.is_spared && !kind.is_of_network(),
+            None => self.replica(node).is_some_and(|(service, _)| service.is_spared_from(kind, details)),
+        }
     }
 
     /// The names of the nodes.

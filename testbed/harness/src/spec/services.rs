@@ -7,7 +7,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::plan::Kind;
-use super::{ContainerSpec, NodeCommands};
+use super::{ContainerSpec, FaultDetails, NodeCommands};
 
 /// Nodes that have one name, and start together.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -106,6 +106,13 @@ impl ServiceSpec {
     /// The commands of the replica with this number.
     pub fn of_replica(&self, number: u16) -> &NodeCommands {
         self.of_replicas.get(&number).unwrap_or(&self.usual)
+    }
+
+    /// Whether a fault of this kind leaves its replicas alone.
+    pub fn is_spared_from(&self, kind: Kind, details: &FaultDetails) -> bool {
+        let part = if kind.is_of_network() { SparedPart::Network } else { SparedPart::Machine };
+        // An operator's command breaks nothing, so it runs on a spared service too.
+        !details.is_of_operator(kind) && (self.is_spared || self.spared_part == Some(part))
     }
 
     /// Whether it is ready only after its exit.

@@ -41,7 +41,7 @@ macro_rules! kinds {
         ; $($request:ident { $name:literal $target:ident, $settings:expr, $in_swarm:expr, $about:literal })*
         ; $($own:ident { $own_name:literal $own_target:ident, $length:ident, $measures:expr, $own_about:literal })*
     ) => {
-        /// A kind of fault.
+        /// A kind of fault. It gains no variants: a new fault is one of a system's [own](crate::nemesis::OwnFaults).
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
         #[serde(rename_all = "kebab-case")]
         #[expect(missing_docs, reason = "`KINDS` describes each variant")]
@@ -135,6 +135,12 @@ fn any_change(action: &mut Action, rng: &mut ChaCha8Rng) {
 }
 
 impl KindInfo {
+    /// The usual measures.
+    pub fn usual(&self) -> Measures {
+        let range = |&(measure, min, max): &(Measure, f64, f64)| (measure, Draw::Range { min, max });
+        self.measures.iter().map(range).collect()
+    }
+
     const fn of_fault(kind: Kind) -> Self {
         let Row { name, about, scope, length, measures, settings, .. } = FAULTS[kind as usize];
         Self { kind, name, about, scope, length, measures, settings }
@@ -244,8 +250,7 @@ impl Kind {
 
     /// The usual measures.
     pub fn usual(self) -> Measures {
-        let range = |&(measure, min, max): &(Measure, f64, f64)| (measure, Draw::Range { min, max });
-        self.info().measures.iter().map(range).collect()
+        self.info().usual()
     }
 }
 
