@@ -3,6 +3,8 @@
 
 current_step=
 step_started=0
+step_started_cpu=0
+cpu_seconds=0
 summary=()
 installer=
 scratch=$(mktemp --directory)
@@ -19,6 +21,8 @@ step() {
     end_step ok
     current_step=$1
     step_started=$SECONDS
+    read_cpu_seconds
+    step_started_cpu=$cpu_seconds
     echo "== $current_step"
 }
 
@@ -28,10 +32,19 @@ skip() {
     end_step SKIPPED
 }
 
+# Sets `cpu_seconds` to the user and system time of all commands that have ended.
+read_cpu_seconds() {
+    # `times` must run in this shell, because a subshell counts only its own children. The second line has the children's times.
+    times >"$scratch/times"
+    cpu_seconds=$(awk -F '[ms ]+' 'NR == 2 { printf "%d", ($1 + $3) * 60 + $2 + $4 }' "$scratch/times")
+}
+
 end_step() {
     local outcome=$1 line
     [ -n "$current_step" ] || return 0
-    printf -v line '%5d s  %-7s  %s' $((SECONDS - step_started)) "$outcome" "$current_step"
+    read_cpu_seconds
+    printf -v line '%5d s  %5d CPU s  %-7s  %s' \
+        $((SECONDS - step_started)) $((cpu_seconds - step_started_cpu)) "$outcome" "$current_step"
     echo "== $line"
     summary+=("$line")
     current_step=
@@ -48,7 +61,7 @@ finish() {
     rm -rf "$scratch"
     [ "${#summary[@]}" -gt 0 ] || return 0
     printf '%s\n' '' '== Summary' "${summary[@]}"
-    printf '%5d s  in total\n' "$SECONDS"
+    printf '%5d s  %5d CPU s  in total\n' "$SECONDS" "$cpu_seconds"
     [ "$status" -eq 0 ] || echo "No later step has run."
 }
 
