@@ -9,6 +9,7 @@ mod folders;
 mod layers;
 mod names;
 mod ratchet;
+mod unrun;
 mod workspace;
 
 use std::path::Path;
@@ -28,9 +29,11 @@ pub(crate) fn check(root: &Path) -> io::Result<Vec<String>> {
     for path in files.iter().filter(|path| path.ends_with(".rs")) {
         let text = read(root, path)?;
         complaints.extend(ratchet::check(&limits, path, &text));
-        // Apply the remaining checks only to files under `src/`. Tests, benches and examples may use clocks, real
-        // files and any module.
-        if let Some(source) = members.iter().find_map(|member| member.source(path, &text)) {
+        for member in &members {
+            // Apply the remaining checks only to files under `src/`. Tests, benches and examples may use clocks, real
+            // files and any module.
+            let Some(source) = member.source(path, &text) else { continue };
+            complaints.extend(unrun::check(member, &source));
             complaints.extend(names::check(&source));
             complaints.extend(layers::check(&layers, &source));
         }
