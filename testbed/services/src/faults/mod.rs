@@ -32,7 +32,9 @@ pub(crate) trait ServiceFault: Sync {
 
     fn begin(&self, fault: &OwnFault, node: NodeId, deployment: &Rc<Deployment>) -> Option<Task>;
 
-    fn end(&self, _fault: &OwnFault, _node: NodeId, _deployment: &Deployment) {}
+    fn end(&self, _fault: &OwnFault, _node: NodeId, _deployment: &Rc<Deployment>) -> Option<Task> {
+        None
+    }
 }
 
 /// The kinds of these faults.

@@ -228,6 +228,11 @@ impl OwnFaults for ServiceCluster {
     }
 
     fn end(&self, fault: &OwnFault, node: NodeId) {
-        known(fault).end(fault, node, &self.deployment);
+        let task = known(fault).end(fault, node, &self.deployment);
+        if let Some(task) = task
+            && self.is_up(node)
+        {
+            self.programs.spawn_on(node, task);
+        }
     }
 }
