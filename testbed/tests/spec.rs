@@ -7,7 +7,7 @@ use std::time::Duration;
 use contract::kv::{Op, Ret};
 use contract::{ClientId, Control, Env, FailureModel, Membership, NodeId, Outcome, Time};
 use run::coverage::{self, Coverage, Interest};
-use run::nemesis::{FaultTarget, Stop, Wake};
+use run::nemesis::{FaultTarget, Nemesis, Stop, Wake};
 use run::{inject, node_taken_down, observe};
 use seedbed_testbed::plan::{Branch, Plan};
 use seedbed_testbed::registry;
@@ -264,6 +264,20 @@ fn user_defined_system_gets_fault_injection_and_linearizability_checking() {
     assert_eq!(verdict(""), Verdict::Ok);
     let lost = verdict("[[fault]]\nkind = 'crash'\nat = '100ms'\nrestart-after = '10ms'");
     assert_eq!(lost.to_string(), "Violation of linearizable");
+}
+
+#[test]
+fn nemesis_of_a_plan_wakes_up_for_its_faults() {
+    let scenario = Scenario::parse("small.toml", SCENARIO, &[]).expect("the scenario should parse");
+    let spec = scenario.spec(Seed(0), None).expect("the scenario should yield a run spec");
+    let Harness { world, records, alarms, .. } = Harness::new(&spec, RunContext::default(), 0, || None);
+    let mut system = VolatileRegister { world: world.clone(), records, value: Some(None) };
+    let mut nemesis = Nemesis::new(&spec.clone().into(), FailureModel::MINORITY, None, alarms, &system);
+    while let Some(Event::Control(number)) = world.next(spec.until) {
+        nemesis.on_wake(Wake::decode(number), &mut system);
+    }
+    let times = Vec::from_iter(nemesis.fired().iter().map(|fired| fired.at));
+    assert_eq!(times, [Time::ZERO + Duration::from_millis(400)]);
 }
 
 #[test]

@@ -32,6 +32,7 @@ mod sql;
 mod steps;
 mod stories;
 mod swarms;
+mod systems;
 mod transactions;
 
 // These tests allocate heavily, and run faster on the binary's allocator.
