@@ -1,9 +1,17 @@
-//! Seedbed as a library: the whole public API in one crate.
+//! Seedbed as a library. Most tests need only these items:
+//!
+//! | Item | Purpose |
+//! |---|---|
+//! | [`test`](macro@test), or [`Trial`] without the attribute | runs a test with many seeds |
+//! | [`Testbed`] | declares its servers, clients and properties |
+//! | [`Node`], [`Client`], [`Failure`] | a server's machine, a client, and a failed operation |
+//! | [`net`], [`fs`], [`time`], [`spawn`] | simulated sockets, files, clocks and tasks |
+//!
+//! The other modules serve other jobs:
 //!
 //! | To | Take |
 //! |---|---|
-//! | test a program of yours | [`test`](macro@test), or [`Trial`] without the attribute |
-//! | run scenarios in a test | [`testbed`] |
+//! | run scenarios in a test | [`testbed::scenario`] and [`testbed::run_spec`] |
 //! | write a protocol in few lines, or wrap a library | [`host::small`] |
 //! | write any protocol, a service or an engine | the traits of [`contract`] |
 //! | have all commands for a protocol of yours | `cli`, with the feature of that name |

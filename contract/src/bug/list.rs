@@ -1,8 +1,6 @@
 //! The list of built-in bugs.
 //!
-//! A new bug needs an entry in the list, one `if` where it takes effect, and a test that fails with it. Add the entry at
-//! the end, because programs may compare bugs by their order. List a storage engine's bug in [`Bug::OF_ENGINES`] too: the
-//! storage crate's suites find those without a cluster.
+//! The list is closed, because programs may match on [`Bug`] exhaustively. A new bug comes from [`Bug::declare`].
 
 use super::DeclaredBug;
 

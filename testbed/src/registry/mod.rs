@@ -165,7 +165,7 @@ pub fn program(
     entry(Named { name, about }, RunLauncher::Program(ProgramSetupFn(Box::leak(Box::new(setup)))))
 }
 
-/// Defines any other [`SystemUnderTest`](run::SystemUnderTest) that scenarios can name like a protocol. `run` builds
+/// Defines any other [`System`](run::System) that scenarios can name like a protocol. `run` builds
 /// the system on a [`Harness`](run::Harness) and runs it.
 pub const fn system(named: Named, run: RunFn, check_options: CheckFn) -> Protocol {
     entry(named, RunLauncher::System(run, check_options))
