@@ -1,6 +1,7 @@
 //! Unmodified programs as nodes.
 
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
 
 use serde_json::Value;
 
@@ -28,19 +29,29 @@ time = "4s"
 
 /// A folder with the store and its scenario. Without one of the programs or ptrace, the test is skipped.
 pub(crate) fn dir(name: &str, programs: &[&str]) -> Option<TestDir> {
+    /// All tests of this binary get the same answer.
+    static OBSTACLE: OnceLock<Option<String>> = OnceLock::new();
     let dir = TestDir::new(name);
-    let missing = programs
-        .iter()
-        .chain(&["/usr/bin/python3"])
-        .find(|it| Command::new(it).arg("--version").output().is_err());
-    let doctor = || Some(dir.line("doctor")).filter(|doctor| doctor.code != 0).map(|doctor| doctor.out);
-    if let Some(why) = missing.map(|program| format!("{program} is not installed")).or_else(doctor) {
+    let shared =
+        OBSTACLE.get_or_init(|| missing_program("/usr/bin/python3").or_else(|| doctor_complaint(&dir)));
+    if let Some(why) = shared.clone().or_else(|| programs.iter().find_map(|program| missing_program(program)))
+    {
         tools::skip(&why);
         return None;
     }
     dir.write("store.py", include_str!("store.py"));
     dir.write("store.toml", STORE);
     Some(dir)
+}
+
+fn missing_program(program: &str) -> Option<String> {
+    let is_missing = Command::new(program).arg("--version").output().is_err();
+    is_missing.then(|| format!("{program} is not installed"))
+}
+
+fn doctor_complaint(dir: &TestDir) -> Option<String> {
+    let doctor = dir.line("doctor");
+    (doctor.code != 0).then_some(doctor.out)
 }
 
 #[test]
