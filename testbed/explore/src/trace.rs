@@ -1,5 +1,6 @@
 //! Saved counterexamples. Actions are stored as readable text, which also identifies them on replay.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::path::Path;
 
@@ -104,11 +105,12 @@ impl fmt::Display for Step {
 fn labelled_actions<R: Replica>(system: &SystemModel<R>, state: &SystemState<R>) -> Vec<(String, Action<R>)> {
     let mut actions = Vec::new();
     system.actions(state, &mut actions);
-    let mut named: Vec<(String, Action<R>)> = Vec::new();
+    let mut named = Vec::new();
+    let mut seen: BTreeMap<String, usize> = BTreeMap::new();
     for action in actions {
         let text = action.to_string();
-        let duplicates = named.iter().filter(|(other, _)| other.split(" #").next() == Some(&text)).count();
-        let text = if duplicates > 0 { format!("{text} #{}", duplicates + 1) } else { text };
+        let number = *seen.entry(text.clone()).and_modify(|number| *number += 1).or_insert(1);
+        let text = if number > 1 { format!("{text} #{number}") } else { text };
         named.push((text, action));
     }
     named

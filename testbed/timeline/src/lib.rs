@@ -222,7 +222,7 @@ impl Timeline {
     /// A node goes down. `how` follows its name in a sentence.
     pub fn down(&mut self, at: Time, node: NodeId, how: String) {
         self.replicas.iter_mut().for_each(|group| group[node.slot()] = ReplicaTracker::default());
-        let text = format!("{node} {how}");
+        let text = format!("{} {how}", self.names.of(node));
         self.bands.push(Band { from: at, until: None, nodes: vec![node], is_down: true, text });
         self.push(at, Some(node.into()), What::Down(Rc::new(how)));
     }

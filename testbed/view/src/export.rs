@@ -48,10 +48,7 @@ pub fn perfetto(timeline: &Timeline, out: &mut dyn Write) -> io::Result<()> {
     }
     // Two faults can overlap without one containing the other. Chrome's trace format allows that only for asynchronous
     // events (`b` and `e`).
-    let faults = timeline
-        .bands
-        .iter()
-        .map(|band| (None, "fault", timeline.names.reword(&band.text), band.from, band.until));
+    let faults = timeline.bands.iter().map(|band| (None, "fault", band.text.clone(), band.from, band.until));
     let operations = timeline.operations.iter().map(|operation| {
         let (text, until) =
             (format!("{}: {}", operation.text, operation.result()), operation.returned.map(|(at, _)| at));

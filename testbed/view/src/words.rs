@@ -4,10 +4,10 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use contract::{Address, Time};
+use timeline::sentence::{rounded_time, without_padding};
 use timeline::{Timeline, What};
 
 use crate::messages::SentMessages;
-use crate::wording::plain;
 
 /// How many characters of a message, an operation or an answer a sentence quotes.
 const QUOTED_MAX: usize = 100;
@@ -29,8 +29,7 @@ pub(crate) fn phrase(timeline: &Timeline, messages: &SentMessages<'_>, index: us
         }),
         What::Lose(_, why) => format!("a message is {why}"),
         What::Timer => "wakes on a timer".to_owned(),
-        What::Prompt(text) => plain(&text.to_string()),
-        What::Down(text) | What::Log(text) => text.to_string(),
+        What::Prompt(text) | What::Down(text) | What::Log(text) => text.to_string(),
         What::Disk { writes, path, offset, bytes, .. } => {
             format!("{} {bytes} bytes of /{path} at {offset}", if *writes { "writes" } else { "reads" })
         }
@@ -42,8 +41,8 @@ pub(crate) fn phrase(timeline: &Timeline, messages: &SentMessages<'_>, index: us
         What::Holds(holding) => format!("is {holding}"),
         What::DiskDone(_) => "completes a disk request".to_owned(),
         What::Up => "restarts".to_owned(),
-        What::Fault(text) => names.reword(&format!("A fault strikes: {text}")),
-        What::Heal(text) => names.reword(&format!("A fault ends: {text}")),
+        What::Fault(text) => format!("A fault strikes: {text}"),
+        What::Heal(text) => format!("A fault ends: {text}"),
         What::Invoke(index) => match transaction(timeline, *index) {
             Some(name) => format!("begins {name}"),
             None => format!("calls {}", quoted(&timeline.operations[*index].text)),
@@ -64,13 +63,18 @@ pub(crate) fn transaction(timeline: &Timeline, index: usize) -> Option<&str> {
     (!name.is_empty()).then_some(name)
 }
 
-pub(crate) fn quoted(text: impl Display) -> String {
-    format!("`{}`", shortened(text.to_string(), QUOTED_MAX))
+/// Quotes the content of a message, an operation or a record.
+pub(crate) fn quoted(content: impl Display) -> String {
+    format!("`{}`", shortened(content.to_string(), QUOTED_MAX))
 }
 
-/// Drops the padding of the values in a text, and elides its middle if it has more than `most` characters.
-pub(crate) fn shortened(text: String, most: usize) -> String {
-    let text = if text.contains("\"c") { plain(&text) } else { text };
+/// Drops the padding of the values in such a content, and [elides](elided) its middle.
+pub(crate) fn shortened(content: String, most: usize) -> String {
+    elided(if content.contains("\"c") { without_padding(&content) } else { content }, most)
+}
+
+/// Elides the middle of a text that has more than `most` characters.
+pub(crate) fn elided(text: String, most: usize) -> String {
     if text.len() <= most || text.chars().count() <= most {
         return text;
     }
@@ -97,7 +101,7 @@ pub(crate) fn names(nodes: &[Address]) -> String {
 
 /// A time of a timeline: `10.368 s`, or `tick 7` in a script.
 pub(crate) fn seconds(timeline: &Timeline, at: Time) -> String {
-    if timeline.counts_steps { format!("tick {}", at.0) } else { plain(&at.to_string()) }
+    if timeline.counts_steps { format!("tick {}", at.0) } else { rounded_time(at) }
 }
 
 pub(crate) fn duration(duration: Duration) -> String {

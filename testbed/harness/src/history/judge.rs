@@ -14,7 +14,7 @@ use checker::weak::{WeakError, judge_weak};
 use checker::{Budget, Consistency, Malformed, Options, Spec, judge_kv_while, judge_while};
 use contract::kv::{Op, Ret};
 use contract::{History, OpId, Time};
-use timeline::{Blame, Recorder};
+use timeline::{Blame, Recorder, Sentence, sentence};
 
 use crate::history::contested::{KeyAction, contested_keys};
 use crate::history::records::{Records, TransactionHistory};
@@ -51,9 +51,9 @@ pub fn model_check<S: Spec + 'static>(
             return Ok(weak_verdict(judge_weak(&history.borrow(), &initial, consistency, budget), recorder));
         }
         let options = Options { budget, witness: Some(&[]) };
-        linearizable(recorder, exceeded, |goes_on| {
-            judge_while(&history.borrow(), &initial, &options, goes_on)
-        })
+        let judged =
+            cancellable(exceeded, |goes_on| judge_while(&history.borrow(), &initial, &options, goes_on))?;
+        Ok(verdict(judged, recorder, Violation::of_checker))
     })
 }
 
@@ -106,18 +106,18 @@ impl HistoryCheck {
         }
         match (ended, self) {
             (Some(verdict), _) => Ok(verdict),
-            (None, Self::Streaming(judge)) => Ok(verdict(judge.stream.finish(), &records.recorder())),
+            (None, Self::Streaming(judge)) => {
+                Ok(verdict(judge.stream.finish(), &records.recorder(), Violation::of_checker))
+            }
             (None, Self::Whole(budget)) => {
                 let options = Options { budget, witness: Some(order) };
-                linearizable(&records.recorder(), exceeded, |goes_on| {
-                    let judged = judge_kv_while(&records.history, &options, goes_on);
-                    if let Ok(Some(checker::Verdict::Violation(violation))) = &judged {
-                        let last =
-                            records.history.events().iter().rfind(|event| event.op == violation.failing);
-                        records.violated_at = last.map(|event| event.time);
-                    }
-                    judged
-                })
+                let history = &records.history;
+                let judged = cancellable(exceeded, |goes_on| judge_kv_while(history, &options, goes_on))?;
+                if let checker::Verdict::Violation(found) = &judged {
+                    let last = history.events().iter().rfind(|event| event.op == found.failing);
+                    records.violated_at = last.map(|event| event.time);
+                }
+                Ok(verdict(judged, &records.recorder(), |found| Violation::of_key_value(found, history)))
             }
             (None, Self::Weak(consistency, budget)) => {
                 let judged = judge_weak(&records.history, &Kv::default(), consistency, budget);
@@ -130,42 +130,43 @@ impl HistoryCheck {
 }
 
 /// Runs a cancellable linearizability check until it ends or the run exceeds a limit.
-fn linearizable(
-    recorder: &Recorder,
+fn cancellable(
     exceeded: &mut Ask<'_>,
     check: impl FnOnce(&mut dyn FnMut() -> bool) -> Result<Option<checker::Verdict>, Malformed>,
-) -> Result<Ending, Exceeded> {
+) -> Result<checker::Verdict, Exceeded> {
     let mut limit = None;
     let judged = check(&mut || {
         limit = exceeded();
         limit.is_none()
     });
     let judged = judged.expect("the recorded history should be well-formed");
-    judged
-        .map(|judged| verdict(judged, recorder))
-        .ok_or_else(|| limit.expect("the checker stopped early, but no limit was exceeded"))
+    judged.ok_or_else(|| limit.expect("the checker stopped early, but no limit was exceeded"))
 }
 
-fn verdict(verdict: checker::Verdict, recorder: &Recorder) -> Ending {
+/// The ending for the checker's verdict. `explain` words a violation.
+fn verdict(
+    verdict: checker::Verdict,
+    recorder: &Recorder,
+    explain: impl FnOnce(&checker::Violation) -> Violation,
+) -> Ending {
     match verdict {
         checker::Verdict::Ok => Ending::Passed,
-        checker::Verdict::Violation(violation) => Ending::Violation(violation_finding(&violation, recorder)),
+        checker::Verdict::Violation(found) => Ending::Violation(marked(explain(&found), &found, recorder)),
         checker::Verdict::Unknown(exhausted) => Ending::Undecided(exhausted.to_string()),
     }
 }
 
 fn weak_verdict(judged: Result<checker::Verdict, WeakError>, recorder: &Recorder) -> Ending {
-    judged.map_or_else(|error| Ending::Undecided(error.to_string()), |judged| verdict(judged, recorder))
+    match judged {
+        Ok(judged) => verdict(judged, recorder, Violation::of_checker),
+        Err(error) => Ending::Undecided(error.to_string()),
+    }
 }
 
-pub(crate) fn violation_finding(violation: &checker::Violation, recorder: &Recorder) -> Violation {
-    recorder.with(|timeline| timeline.blame(Blame::of_violation(violation)));
-    let mut found =
-        Violation::new(&violation.check, violation.to_string()).with_evidence(violation.window.clone());
-    found.signature = violation.signature();
-    let witnesses = violation.core.iter().chain(&violation.reason.named);
-    found.subjects.operations = witnesses.copied().chain([violation.failing]).collect();
-    found
+/// Marks a violation in the timeline, and returns it.
+pub(super) fn marked(violation: Violation, found: &checker::Violation, recorder: &Recorder) -> Violation {
+    recorder.with(|timeline| timeline.blame(violation.blame_of(found)));
+    violation
 }
 
 /// Checks operations during the run.
@@ -192,7 +193,7 @@ impl StreamingCheck {
         let mut found = None;
         for event in &events {
             let judged = self.stream.event(event).expect("the recorded history should be well-formed");
-            found = found.or(judged.map(|violation| violation_finding(&violation, &records.recorder())));
+            found = found.or(judged.map(|it| marked(Violation::of_checker(&it), &it, &records.recorder())));
             if found.is_some() {
                 break;
             }
@@ -262,9 +263,9 @@ fn isolation_finding<A: Debug + KeyAction>(
 pub(crate) fn anomaly_finding(
     anomaly: &Anomaly,
     level: impl Display,
-    line: impl Fn(u32) -> String,
+    line: impl Fn(u32) -> Sentence,
 ) -> Violation {
-    let sentences = anomaly.sentence.split("; ").map(str::to_owned);
+    let sentences = anomaly.sentence.split("; ").map(Sentence::from);
     let (kind, among) = (anomaly.kind, anomaly.transactions.len());
     let message = format!("{kind} among {among} transactions, which {level} forbids");
     let mut violation = Violation::new(&level.to_string(), message);
@@ -273,10 +274,14 @@ pub(crate) fn anomaly_finding(
 }
 
 /// A transaction in one line.
-fn line<A: Debug>(number: u32, transaction: &Transaction<A>) -> String {
+fn line<A: Debug>(number: u32, transaction: &Transaction<A>) -> Sentence {
     let Transaction { process, invoked, returned, outcome, actions } = transaction;
-    let ended = returned.map_or("never returned".to_owned(), |at| format!("returned at {}", Time(at)));
-    format!("T{number} of c{process}, began at {}, {ended}, {outcome:?}: {actions:?}", Time(*invoked))
+    let ended = returned.map_or("never returned".into(), |at| sentence!("returned at {at}", at = Time(at)));
+    sentence!(
+        "T{number} of c{process}, began at {at}, {ended}, {outcome:?}: {actions:?}",
+        at = Time(*invoked),
+        ended
+    )
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 mod calls;
 mod contested;
+mod explanation;
 pub mod judge;
 pub(crate) mod leases;
 pub(crate) mod live_keys;

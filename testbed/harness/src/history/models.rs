@@ -8,10 +8,11 @@ use checker::models::{AnyModel, Model, TransactionModel};
 use checker::rules::Flaw;
 use checker::{Budget, Consistency};
 use contract::{OpId, Time};
-use timeline::{Blame, Recorder};
+use timeline::{Blame, Recorder, Sentence, sentence};
 
-use crate::history::judge::{HistoryCheckFn, anomaly_finding, violation_finding};
-use crate::report::Ending;
+use crate::history::explanation::events_of;
+use crate::history::judge::{HistoryCheckFn, anomaly_finding, marked};
+use crate::report::{Ending, Violation};
 use crate::spec::RunSpec;
 use crate::text::shown;
 
@@ -68,17 +69,8 @@ pub fn call_check(spec: &RunSpec, model: AnyModel) -> HistoryCheckFn {
 }
 
 fn last_return(recording: &Recording, operations: &BTreeSet<OpId>) -> Option<Time> {
-    let mut invoked = (0..).map(OpId);
-    let mut waiting = BTreeSet::new();
-    let mut last = None;
-    for record in recording.records() {
-        if record.kind != Kind::Invoke {
-            last = last.max(waiting.take(&record.process).map(|_| record.time));
-        } else if invoked.next().is_some_and(|op| operations.contains(&op)) {
-            waiting.insert(record.process);
-        }
-    }
-    last
+    let events = events_of(recording, operations);
+    events.iter().filter(|event| event.kind != Kind::Invoke).map(|event| event.time).max()
 }
 
 fn inconclusive(what: impl ToString) -> Judgement {
@@ -92,10 +84,11 @@ fn judge_object(
     recorder: &Recorder,
 ) -> Result<Judgement, FormatError> {
     Ok(match model.judge_weak(recording, consistency, budget)?.verdict {
-        checker::Verdict::Violation(violation) => (
-            Ending::Violation(violation_finding(&violation, recorder)),
-            Some(Flaw::Object(violation.reason.clone())),
-        ),
+        checker::Verdict::Violation(found) => {
+            let judge = |other: &Recording| Some(model.judge_weak(other, consistency, budget).ok()?.verdict);
+            let violation = marked(Violation::of_recording(&found, recording, judge), &found, recorder);
+            (Ending::Violation(violation), Some(Flaw::Object(found.reason)))
+        }
         checker::Verdict::Unknown(exhausted) => inconclusive(exhausted),
         checker::Verdict::Ok => {
             model.missing_evidence(recording).map_or((Ending::Passed, None), inconclusive)
@@ -126,11 +119,12 @@ fn judge_level(
         let Record { process, time, value, .. } = &later[0];
         let end = later[1..].iter().find(|record| record.process == *process);
         let (ending, actions) = match end {
-            Some(end) if end.kind == Kind::Ok => (format!("committed at {}", end.time), &end.value),
-            Some(end) if end.kind == Kind::Fail => (format!("aborted at {}", end.time), value),
-            _ => ("never returned".to_owned(), value),
+            Some(end) if end.kind == Kind::Ok => (sentence!("committed at {at}", at = end.time), &end.value),
+            Some(end) if end.kind == Kind::Fail => (sentence!("aborted at {at}", at = end.time), value),
+            _ => (Sentence::from("never returned"), value),
         };
-        format!("T{number} of c{process}, began at {time}, {ending}: {}", shown(&actions.to_string()))
+        let actions = shown(&actions.to_string());
+        sentence!("T{number} of c{process}, began at {time}, {ending}: {actions}", time, ending)
     };
     Ok((Ending::Violation(anomaly_finding(anomaly, level, line)), Some(Flaw::Anomaly(anomaly.kind))))
 }

@@ -29,13 +29,9 @@ pub struct Explanation {
 }
 
 impl Account {
-    fn lines(&self) -> impl Iterator<Item = Sentence> {
-        self.facts.iter().flat_map(Fact::lines)
-    }
-
     /// The text of JSON and replays.
     pub fn exact(&self) -> Explanation {
-        let evidence = self.lines().map(|line| line.exact(&self.names)).collect();
+        let evidence = self.facts.iter().flat_map(|fact| fact.exact_lines(&self.names)).collect();
         Explanation { message: self.statement.exact(&self.names), evidence }
     }
 
@@ -46,7 +42,7 @@ impl Account {
 
     /// Like [`for_people`](Self::for_people), with only the first lines of the evidence.
     pub fn summary(&self, lines_max: usize) -> Explanation {
-        let lines = Vec::from_iter(self.lines().take(lines_max));
+        let lines = Vec::from_iter(self.facts.iter().flat_map(Fact::lines).take(lines_max));
         // The statement and the evidence name the same times, so they need the same precision.
         let mut evidence = passage([&self.statement].into_iter().chain(&lines), &self.names);
         Explanation { message: evidence.remove(0), evidence }

@@ -2,7 +2,7 @@
 
 use contract::{NodeId, Time};
 use serde::{Deserialize, Serialize};
-use timeline::{Sentence, sentence};
+use timeline::{NodeNames, Sentence, sentence};
 
 use super::LostWrite;
 
@@ -21,6 +21,18 @@ pub enum Fact {
     Output(OutputExcerpt),
     /// A fault had this effect.
     Fault(FaultEffect),
+    /// These operations show that a history is wrong.
+    Window(OperationWindow),
+}
+
+/// The operations around a failing one, a line each.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct OperationWindow {
+    /// The checker's own lines.
+    pub exact: Vec<String>,
+    /// The lines for people.
+    pub operations: Vec<Sentence>,
 }
 
 /// The end of a node's program.
@@ -70,6 +82,14 @@ impl Fact {
             Self::Exit(exit) => exit.advice(),
             Self::Output(excerpt) => excerpt.lines(),
             Self::Fault(effect) => headed(effect.statement.clone(), effect.details.clone()),
+            Self::Window(window) => window.operations.clone(),
+        }
+    }
+
+    pub(super) fn exact_lines(&self, names: &NodeNames) -> Vec<String> {
+        match self {
+            Self::Window(window) => window.exact.clone(),
+            _ => self.lines().iter().map(|line| line.exact(names)).collect(),
         }
     }
 }
@@ -139,5 +159,6 @@ macro_rules! facts_from {
 
 facts_from! {
     &str => Line, String => Line, Sentence => Line,
-    LostWrite => LostWrite, ProgramExit => Exit, OutputExcerpt => Output, FaultEffect => Fault
+    LostWrite => LostWrite, ProgramExit => Exit, OutputExcerpt => Output, FaultEffect => Fault,
+    OperationWindow => Window
 }

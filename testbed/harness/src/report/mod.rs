@@ -32,7 +32,7 @@ pub use self::account::{Account, Explanation};
 pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
 pub use self::ending::{Ending, Violation};
-pub use self::fact::{Fact, FaultEffect, OutputExcerpt, ProgramExit};
+pub use self::fact::{Fact, FaultEffect, OperationWindow, OutputExcerpt, ProgramExit};
 pub use self::faults::{FaultLog, FiredFault, SituationCount};
 use self::limit::Unfinished;
 pub use self::lost_write::{LostWrite, SyncState, Undone};

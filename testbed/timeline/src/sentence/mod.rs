@@ -20,7 +20,7 @@ use std::fmt;
 use contract::{Address, Bytes, ClientId, NodeId, Time};
 use serde::{Deserialize, Serialize};
 
-pub use self::people::{passage, rounded_time};
+pub use self::people::{passage, rounded_time, without_padding};
 use crate::NodeNames;
 
 /// A sentence, or a part of one. It has no full stop.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use contract::{Bytes, Time};
+use contract::Time;
 
 use super::{Part, Sentence};
 use crate::NodeNames;
@@ -29,12 +29,12 @@ pub fn passage<'a>(sentences: impl IntoIterator<Item = &'a Sentence>, names: &No
     }
     let tells_apart = |digits: &u32| keeps_distinct(&times, |time| round(*time, *digits));
     let digits = (DIGITS_MIN..DIGITS_MAX).find(tells_apart).unwrap_or(DIGITS_MAX);
-    let drops_padding = keeps_distinct(&values, |value| unpadded(value));
+    let drops_padding = keeps_distinct(&values, |value| unpadded(value.to_string()));
     let text = |part: &Part| match part {
         Part::Words(text) | Part::Quote(text) => text.clone(),
         Part::Machine(machine) => names.of(*machine),
         Part::Time(time) => seconds(*time, digits),
-        Part::Value(value) if drops_padding => elided(unpadded(value)),
+        Part::Value(value) if drops_padding => elided(unpadded(value.to_string())),
         Part::Value(value) => elided(value.to_string()),
         Part::Restated { .. } => unreachable!("plain parts should hold no restatement"),
     };
@@ -44,6 +44,18 @@ pub fn passage<'a>(sentences: impl IntoIterator<Item = &'a Sentence>, names: &No
 /// A time that stands alone, such as `10.368 s`.
 pub fn rounded_time(time: Time) -> String {
     seconds(time, DIGITS_MIN)
+}
+
+/// Drops the padding of the workload's values in the content of a message, where they stand in quotation marks.
+pub fn without_padding(content: &str) -> String {
+    let mut pieces = Vec::from_iter(content.split('"').map(str::to_owned));
+    let values = BTreeSet::from_iter(pieces.iter().skip(1).step_by(2).cloned());
+    if keeps_distinct(&values, |value| unpadded(value.clone())) {
+        for value in pieces.iter_mut().skip(1).step_by(2) {
+            *value = unpadded(std::mem::take(value));
+        }
+    }
+    pieces.join("\"")
 }
 
 fn keeps_distinct<T, Short: Ord>(items: &BTreeSet<T>, shorten: impl Fn(&T) -> Short) -> bool {
@@ -67,8 +79,7 @@ fn seconds(time: Time, digits: u32) -> String {
 
 /// The labels of a value such as `c4.31 ..c12.34 .`. A value that holds anything else stays whole, because it may be
 /// damaged.
-fn unpadded(value: &Bytes) -> String {
-    let text = value.to_string();
+fn unpadded(text: String) -> String {
     let Some((labels, padding)) = text.rsplit_once(' ') else { return text };
     let labels = Vec::from_iter(labels.split(' ').map(|label| label.trim_start_matches('.')));
     let is_intact = text.starts_with('c') && padding.bytes().all(|byte| byte == b'.');

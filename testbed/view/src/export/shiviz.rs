@@ -7,7 +7,7 @@ use contract::{Address, Time};
 use timeline::{Event, Timeline, What};
 
 use crate::messages::SentMessages;
-use crate::words::{phrase, shortened};
+use crate::words::{elided, phrase};
 
 /// The first line of a file is the expression for an event. The second is the delimiter between executions, and stays
 /// empty (`js/shiviz.js`).
@@ -81,7 +81,7 @@ fn log(timeline: &Timeline, messages: &SentMessages<'_>, window: &[usize]) -> Op
         let who = who.expect("each event in the window has a host");
         let clock = clocks.entry(who).or_default();
         *clock.entry(who).or_default() += 1;
-        let mut text = shortened(phrase(timeline, messages, index), TEXT_MAX);
+        let mut text = elided(phrase(timeline, messages, index), TEXT_MAX);
         match what {
             What::Send { id, .. } => drop(under_way.insert(*id, clock.clone())),
             What::Receive(id) if messages.get(*id).is_some_and(|message| message.sent < window[0]) => {

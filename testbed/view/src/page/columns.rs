@@ -15,7 +15,7 @@ use super::figures::FigureSeries;
 use crate::measures::{Representative, representatives};
 use crate::messages::SentMessages;
 use crate::story::{self, Length, Step};
-use crate::words::{phrase, shortened};
+use crate::words::{elided, phrase, shortened};
 
 /// How many characters of a text the page keeps.
 const TEXT_MAX: usize = 600;
@@ -158,7 +158,7 @@ impl TimelineColumns {
         for band in &timeline.bands {
             let (from, until) = (columns.time(band.from), band.until.map(|until| columns.time(until)));
             let lanes: Vec<usize> = band.nodes.iter().map(|node| node.slot()).collect();
-            columns.bands.push(json!({ "from": from, "until": until, "lanes": lanes, "down": band.is_down, "text": timeline.names.reword(&band.text) }));
+            columns.bands.push(json!({ "from": from, "until": until, "lanes": lanes, "down": band.is_down, "text": band.text }));
         }
         columns.blame = timeline.blame.as_ref().map(|blame| {
             let new = |index: &usize| kept.binary_search(index).ok();
@@ -240,7 +240,8 @@ impl TimelineColumns {
                 (None, _) => -1,
                 // A search must find a command's line as it was printed. The run has bounded its length.
                 (Some(line), What::Log(_)) if self.has_guests => self.texts.intern_whole(line),
-                (Some(text), _) => self.texts.intern(text),
+                (Some(content), What::Send { .. }) => self.texts.intern(content),
+                (Some(phrase), _) => self.texts.intern_whole(elided(phrase, TEXT_MAX)),
             });
             self.events.link.push(link);
         }

@@ -86,7 +86,7 @@ pub(super) fn tell(draft: &mut Draft<'_>) {
                 .iter()
                 .filter(|it| !is_of_journal(it) && it.at >= from && matches!(it.kind, Kind::Change(_)));
             let changes = Vec::from_iter(changes.copied());
-            narrate(draft, &who.to_string(), &changes, SERVICE_STEPS);
+            narrate(draft, &draft.timeline.names.of(who), &changes, SERVICE_STEPS);
         }
     }
 }
@@ -165,7 +165,7 @@ fn tell_crash(draft: &mut Draft<'_>, who: Address, all: &[Access<'_>], down: Ran
         // Seedbed itself flushes a new machine's folders. The program must not seem to have done that.
         let set_up = before.iter().take_while(|it| draft.timeline.guests.is_some() && it.kind == Kind::Flush);
         let first = before.partition_point(|it| started.is_some_and(|(event, _)| it.event < event));
-        narrate(draft, &who.to_string(), &before[first.max(set_up.count())..], SERVICE_STEPS);
+        narrate(draft, &draft.timeline.names.of(who), &before[first.max(set_up.count())..], SERVICE_STEPS);
     }
     for lost in after.iter().filter(|it| it.kind == Kind::Change(FileChange::Damaged)) {
         let remark = match before.iter().rfind(|it| it.path == lost.path) {
@@ -186,7 +186,7 @@ fn tell_crash(draft: &mut Draft<'_>, who: Address, all: &[Access<'_>], down: Ran
     told.retain(|it| seen.insert(phrase(it)));
     // A journal is always read. That is worth a step only if the recovery ends there.
     if of_service || !draft.steps[down.end].is_recovery() {
-        narrate(draft, &format!("At recovery, {who}"), &told, 2);
+        narrate(draft, &format!("At recovery, {}", draft.timeline.names.of(who)), &told, 2);
     }
 }
 

@@ -48,6 +48,7 @@ pub(super) fn check(draft: &mut Draft<'_>) {
             continue;
         }
         for ((_, other), term) in leading.iter().filter(|((group, _), _)| *group == now.group) {
+            let other = draft.timeline.names.of(*other);
             draft.steps[step].remarks.push(format!("{other} still acts as the leader of {term}."));
         }
         leading.insert((now.group, who), now.epoch);

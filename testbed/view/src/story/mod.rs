@@ -48,7 +48,6 @@ use self::draft::Draft;
 use self::rank::Importance;
 use self::reaction::{Reaction, Suspicion};
 pub(crate) use self::scenes::events_of_scenes;
-use crate::wording::plain;
 
 /// How much of a timeline a story covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -119,7 +118,7 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
     let step = |reaction: Reaction<'_>| Step {
         at: reaction.at,
         event: reaction.events.end.saturating_sub(1),
-        sentence: timeline.names.reword(&sentence::of(&draft, &reaction)),
+        sentence: sentence::of(&draft, &reaction),
         results: Vec::new(),
         holds: cluster.after(timeline, &reaction),
         bends: reaction.bends,
@@ -128,7 +127,7 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
     };
     let mut steps: Vec<Step> = reactions.into_iter().map(step).collect();
     if let (Some(blame), Some(last)) = (&timeline.blame, steps.last_mut()) {
-        last.breaks = Some(format!("{}: {}", blame.law, plain(&blame.message)));
+        last.breaks = Some(format!("{}: {}", blame.law, blame.statement().for_people(&timeline.names)));
     }
     steps
 }

@@ -9,7 +9,6 @@ use super::draft::Draft;
 use super::rank::Importance;
 use super::reaction::Reaction;
 use super::sentence::entries;
-use crate::wording::plain;
 use crate::words::quoted;
 
 pub(super) fn check(draft: &mut Draft<'_>) {
@@ -35,7 +34,7 @@ fn check_restart(
 ) {
     let timeline = draft.timeline;
     let reported = draft.steps[restart].details().find_map(|detail| match detail {
-        Detail::Lost(sentence) => Some(plain(&format!("{sentence}."))),
+        Detail::Lost(sentence) => Some(format!("{sentence}.")),
         _ => None,
     });
     let is_its = |it: &Reaction<'_>| it.who == Some(who) && it.group() == Some(now.group);

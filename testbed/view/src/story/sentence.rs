@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use contract::{Index, LogShape, Mark};
+use contract::{Address, Index, LogShape, Mark};
 use timeline::{Content, Detail, Holding, What};
 
 use super::draft::Draft;
@@ -21,7 +21,7 @@ pub(super) fn of<'a>(draft: &Draft<'a>, reaction: &Reaction<'a>) -> String {
 
 fn of_events<'a>(draft: &Draft<'a>, reaction: &Reaction<'a>) -> String {
     let (timeline, messages) = (draft.timeline, &draft.messages);
-    let mut subject = reaction.who.map_or(String::new(), |who| format!("{who} "));
+    let mut subject = reaction.who.map_or(String::new(), |who| format!("{} ", timeline.names.of(who)));
     let mut clauses = Vec::new();
     let mut is_call = false;
     for (index, what) in reaction.events.clone().zip(reaction.event_kinds(timeline)) {
@@ -176,24 +176,24 @@ pub(super) fn entries(of: &Holding, first: Index, last: Index) -> String {
 }
 
 fn sends<'a>(draft: &Draft<'a>, reaction: &Reaction<'a>) -> Vec<String> {
-    let mut alike: Vec<(String, Vec<String>)> = Vec::new();
+    let mut alike: Vec<(String, Address, Vec<String>)> = Vec::new();
     for what in reaction.event_kinds(draft.timeline) {
         let What::Send { id, to, text } = what else { continue };
         let lost =
             draft.messages.get(*id).filter(|it| it.received.is_none()).and_then(|message| message.lost);
-        let (text, to) =
-            (draft.timeline.message(text), lost.map_or(to.to_string(), |why| format!("{to} ({why})")));
-        match alike.iter_mut().find(|(known, _)| *known == text) {
-            Some((_, receivers)) => receivers.push(to),
-            None => alike.push((text, vec![to])),
+        let text = draft.timeline.message(text);
+        let receiver = draft.timeline.names.of(*to) + &lost.map_or(String::new(), |why| format!(" ({why})"));
+        match alike.iter_mut().find(|(known, ..)| *known == text) {
+            Some((.., receivers)) => receivers.push(receiver),
+            None => alike.push((text, *to, vec![receiver])),
         }
     }
     // List messages to clients first, because they matter more than messages to peers.
-    alike.sort_by_key(|(_, receivers)| !receivers[0].starts_with('c'));
-    let more: usize = alike.iter().skip(MESSAGES_MAX).map(|(_, receivers)| receivers.len()).sum();
+    alike.sort_by_key(|(_, first, _)| matches!(first, Address::Node(_)));
+    let more: usize = alike.iter().skip(MESSAGES_MAX).map(|(.., receivers)| receivers.len()).sum();
     let quotes = alike
         .iter()
         .take(MESSAGES_MAX)
-        .map(|(text, to)| format!("sends {} to {}", quoted(text), to.join(", ")));
+        .map(|(text, _, to)| format!("sends {} to {}", quoted(text), to.join(", ")));
     quotes.chain((more > 0).then(|| format!("{more} more"))).collect()
 }

@@ -14,7 +14,8 @@ const svg = (tag, attributes = {}, ...children) =>
   fill(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes, children);
 
 // Renders a sentence. Text between backticks becomes a `code` element.
-const prose = (text) => text.split('`').map((part, place) => (place % 2 ? el('code', {}, part) : part));
+const spans = (parts, plain) => parts.flatMap((part, place) => (place % 2 ? el('code', {}, part) : plain(part)));
+const prose = (text) => spans(text.split(/`` (.*?) ``/), (part) => spans(part.split('`'), (words) => words));
 
 const section = (title, ...children) => el('section', {}, el('h2', {}, title), children);
 

@@ -129,17 +129,18 @@ fn batches<'a>(transfers: impl Iterator<Item = &'a Transfer<'a>>) -> Vec<Vec<Sig
 fn step(timeline: &Timeline, subject: &Subject, batch: &[Sighting<'_>]) -> Reaction<'static> {
     let first = &batch[0];
     let words = subject.quote(&first.transfer.words);
+    let name = |machine: Address| timeline.names.of(machine);
     let peer = |it: &Sighting<'_>| match it.transfer {
-        sent if it.is_send() => format!("{}{}", sent.to, sent.fate(timeline)),
-        sent if it.is_duplicate() => format!("{} (a duplicate)", sent.from),
+        sent if it.is_send() => format!("{}{}", name(sent.to), sent.fate(timeline)),
+        sent if it.is_duplicate() => format!("{} (a duplicate)", name(sent.from)),
         sent if it.at.since(sent.at) > LATE => {
-            format!("{} (sent at {})", sent.from, seconds(timeline, sent.at))
+            format!("{} (sent at {})", name(sent.from), seconds(timeline, sent.at))
         }
-        sent => sent.from.to_string(),
+        sent => name(sent.from),
     };
     let peers = listed(&Vec::from_iter(batch.iter().map(peer)));
     let action = if first.is_send() { format!("sends {words} to") } else { format!("receives {words} from") };
-    Reaction::told(first.at, first.event, format!("{} {action} {peers}.", first.machine()))
+    Reaction::told(first.at, first.event, format!("{} {action} {peers}.", name(first.machine())))
 }
 
 /// The hint for a node that goes on after some messages, of which one is a repetition.

@@ -18,7 +18,6 @@ use self::subject::Subject;
 use super::draft::Draft;
 use super::rank::{self, Importance, STEPS_MAX};
 use super::reaction::{Reaction, Suspicion};
-use crate::wording::plain;
 
 /// How many of the latest exits, stalls and errors of disks are told.
 const PROMPTS_MAX: usize = 4;
@@ -112,9 +111,9 @@ fn tell_clue(draft: &mut Draft<'_>, clue: &Clue) {
         step.at == clue.at && matches!(step.cause, Some(What::Down(_) | What::Prompt(_)))
     };
     match draft.last_of(clue.node.into(), draft.all(), &is_it) {
-        Some(step) => draft.steps[step].hint(suspicion, plain(&clue.text)),
+        Some(step) => draft.steps[step].hint(suspicion, clue.text.clone()),
         None => {
-            let text = plain(&clue.text);
+            let text = clue.text.clone();
             let mut step =
                 step_at(draft.timeline, clue.at, format!("{}.", text.lines().next().unwrap_or_default()));
             step.hint(suspicion, text);

@@ -178,9 +178,11 @@ impl Exchange<'_> {
 
     fn sentence(&self, timeline: &Timeline, subject: &Subject) -> String {
         let Transfer { from, to, words, at, .. } = self.first;
+        let [from, to] = [from, to].map(|machine| timeline.names.of(*machine));
         let mut text = format!("{from} sends {} to {to}{}.", subject.quote(words), self.first.fate(timeline));
         if let Some(close) = self.close.filter(|_| self.is_unanswered || self.reply.is_some()) {
-            text += &format!(" {} closes the connection at {}.", close.from, seconds(timeline, close.at));
+            let closer = timeline.names.of(close.from);
+            text += &format!(" {closer} closes the connection at {}.", seconds(timeline, close.at));
         }
         if let Some(reply) = self.reply {
             let when = (reply.at.since(*at) > LATE).then(|| format!(" at {}", seconds(timeline, reply.at)));

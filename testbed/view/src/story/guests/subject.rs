@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use contract::{Address, Time};
-use timeline::{Blame, FindingKind, Operation, Timeline};
+use timeline::sentence::without_padding;
+use timeline::{Blame, FindingKind, Operation, Sentence, Timeline};
 
 use super::transfer::Transfer;
-use crate::wording::plain;
 
 /// How many words of a failure's message are looked up.
 const CANDIDATES_MAX: usize = 16;
@@ -37,7 +37,7 @@ impl Subject {
         match named.split_first() {
             Some((culprit, witnesses)) => subject.compare(culprit, witnesses),
             None if matches!(blame.kind(), FindingKind::Liveness | FindingKind::Expectation) => {}
-            None => subject.values.extend(named_value(timeline, &blame.message, transfers)),
+            None => subject.values.extend(named_value(timeline, &blame.statement(), transfers)),
         }
         subject
     }
@@ -76,28 +76,37 @@ impl Subject {
         self.operations.iter().any(|(_, span)| span.contains(&at))
     }
 
-    /// Quotes a text. Of a long one, it keeps the start and the surroundings of the value.
-    pub(super) fn quote(&self, text: &str) -> String {
-        // A backtick would end the quotation.
-        let text = plain(text).replace('`', "'");
+    /// Quotes a message, without the padding of the workload's values.
+    pub(super) fn quote(&self, content: &str) -> String {
+        self.quote_line(&without_padding(content))
+    }
+
+    /// Quotes a text as it is. Of a long one, it keeps the start and the surroundings of the value.
+    pub(super) fn quote_line(&self, text: &str) -> String {
+        // A backtick would end the quotation, so such a text gets two on each side, as in Markdown.
+        let (open, close) = if text.contains('`') { ("`` ", " ``") } else { ("`", "`") };
         if text.len() <= QUOTED_MAX {
-            return format!("`{text}`");
+            return format!("{open}{text}{close}");
         }
         let half = QUOTED_MAX / 2;
-        let value = self.values.iter().find_map(|value| mentions(&text, value).next()).unwrap_or(text.len());
+        let value = self.values.iter().find_map(|value| mentions(text, value).next()).unwrap_or(text.len());
         let second = value.saturating_sub(half / 3).clamp(half, text.len() - half);
         let part = |from: usize| &text[text.floor_char_boundary(from)..text.floor_char_boundary(from + half)];
         let gap = |is_cut: bool| if is_cut { "…" } else { "" };
-        format!("`{}{}{}{}`", part(0), gap(second > half), part(second), gap(second + half < text.len()))
+        format!(
+            "{open}{}{}{}{}{close}",
+            part(0),
+            gap(second > half),
+            part(second),
+            gap(second + half < text.len())
+        )
     }
 }
 
 /// The first word of a program's complaint that it has also sent or received.
-fn named_value(timeline: &Timeline, message: &str, transfers: &[Transfer<'_>]) -> Option<String> {
-    // The words before the first colon name the command and its exit.
-    let complaint = message.split_once(": ").map_or(message, |(_, complaint)| complaint);
-    let candidates =
-        words(complaint).filter(|word| is_distinctive(word) && timeline.names.find(word).is_none());
+fn named_value(timeline: &Timeline, statement: &Sentence, transfers: &[Transfer<'_>]) -> Option<String> {
+    let complaint = statement.quotes().flat_map(words);
+    let candidates = complaint.filter(|word| is_distinctive(word) && timeline.names.find(word).is_none());
     let mut candidates = Vec::from_iter(candidates.take(CANDIDATES_MAX));
     // A plain number is more often a count than a name.
     candidates.sort_by_key(|word| !word.contains(char::is_alphabetic));

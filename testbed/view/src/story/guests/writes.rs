@@ -18,6 +18,7 @@ pub(super) fn offers(timeline: &Timeline, guests: &GuestRecord, subject: &Subjec
         for (index, bytes, copies) in ends(new_copies(&uses, value), 2, 2) {
             let FileUse { at, node, file, path, .. } = uses[index];
             let path = path.as_ref().or(guests.paths.get(&(*node, *file)));
+            let node = timeline.names.of(*node);
             let place = path.map_or("a mapped file".to_owned(), |path| format!("/{path}"));
             let times = if copies > 1 { format!(" {copies} times") } else { String::new() };
             let sync = next_sync(timeline, &uses[index..], bytes, subject.until);
