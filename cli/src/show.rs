@@ -4,10 +4,10 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use testbed::RunSpec;
-use testbed::report::{Fired, GuestReport, NodeAnswers};
+use testbed::report::{Ending, Explanation, FaultLog, FiredFault, GuestReport, NodeAnswers, Violation};
 use testbed::spec::MaelstromSpec;
 use testbed::timeline::NodeNames;
-use testbed::view::wording::{headline, plain};
+use testbed::timeline::sentence::rounded_time;
 use testbed::{Bug, Report, RunResult, Verdict};
 
 use crate::properties;
@@ -28,18 +28,18 @@ pub(crate) fn verdict(verdict: &Verdict, out: OutputStream, term: &Terminal) -> 
         Verdict::Violation(_) => Style::Red,
         Verdict::Inconclusive { .. } => Style::Yellow,
     };
-    term.paint(out, style, headline(&verdict.to_string())).to_string()
+    term.paint(out, style, verdict.headline()).to_string()
 }
 
 /// A line of a list of faults.
-fn fault(fired @ Fired { at, name, because, .. }: &Fired, names: &NodeNames) -> String {
-    let cause = if *because == format!("at {at}") { String::new() } else { format!(" ({})", plain(because)) };
-    format!("  {} {name}{cause}: {}\n", plain(&at.to_string()), plain(&fired.description_with(names)))
+fn fault(FiredFault { at, name, trigger, effect, .. }: &FiredFault, names: &NodeNames) -> String {
+    let cause = trigger.as_ref().map_or(String::new(), |it| format!(" ({})", it.for_people(names)));
+    format!("  {} {name}{cause}: {}\n", rounded_time(*at), effect.for_people(names))
 }
 
 /// The faults that fired, under a heading. Without `verbose`, a run of commands gets only the latest.
-pub(crate) fn faults(spec: &RunSpec, report: &Report, verbose: bool) -> String {
-    let fired = report.faults().count();
+pub(crate) fn faults(spec: &RunSpec, log: &FaultLog, verbose: bool) -> String {
+    let fired = log.faults.len();
     let mut text = if fired > 0 { "faults\n".to_owned() } else { String::new() };
     // A long list would push the output of a command, which is its evidence, off the screen.
     let is_cut = spec.system.commands.is_some() && !verbose;
@@ -48,7 +48,7 @@ pub(crate) fn faults(spec: &RunSpec, report: &Report, verbose: bool) -> String {
         let _ = writeln!(text, "  {earlier} earlier ones; --verbose lists them");
     }
     let names = spec.node_names();
-    text.extend(report.faults().skip(earlier).map(|fired| fault(fired, &names)));
+    text.extend(log.faults.iter().skip(earlier).map(|fired| fault(fired, &names)));
     text
 }
 
@@ -57,20 +57,24 @@ pub(crate) fn reproduce_line(command: &str, out: OutputStream, term: &Terminal) 
     term.folder(out).command(&format!("{} ", term.paint(out, Style::Bold, "reproduce: ")), command)
 }
 
-/// The message, signature and evidence of a violation.
-pub(crate) fn evidence(verdict: &Verdict) -> String {
-    let Verdict::Violation(finding) = verdict else { return String::new() };
-    let mut text = format!("{:<11} {}\n{:<11} {}\n", "", finding.message, "signature", finding.signature);
-    if !finding.evidence.is_empty() {
+/// The message, signature and evidence of an ending's violation.
+pub(crate) fn evidence(ending: &Ending) -> String {
+    ending.violation().map_or(String::new(), violation)
+}
+
+pub(crate) fn violation(violation: &Violation) -> String {
+    let Explanation { message, evidence, .. } = violation.account().summary(EVIDENCE_MAX);
+    let mut text = format!("{:<11} {message}\n{:<11} {}\n", "", "signature", violation.signature);
+    if !evidence.is_empty() {
         text += "evidence\n";
     }
-    for line in finding.evidence.iter().take(EVIDENCE_MAX) {
+    for line in &evidence {
         let _ = writeln!(text, "  {line}");
     }
-    if let Some(more) = finding.evidence.len().checked_sub(EVIDENCE_MAX).filter(|more| *more > 0) {
+    if let Some(more) = violation.evidence.len().checked_sub(EVIDENCE_MAX).filter(|more| *more > 0) {
         let _ = writeln!(text, "  … and {more} lines more; --json has all of them");
     }
-    plain(&text)
+    text
 }
 
 /// A warning line if no run reached the planted bug.
@@ -171,7 +175,7 @@ fn cluster(spec: &RunSpec) -> String {
 /// The whole report of a run that took `took` on this machine.
 pub(crate) fn report(
     spec: &RunSpec,
-    RunResult { report, measurements, guests, answers, warnings, load_start, .. }: &RunResult,
+    run @ RunResult { report, measurements, guests, answers, warnings, load_start, .. }: &RunResult,
     took: Duration,
     verbose: bool,
     out: OutputStream,
@@ -263,26 +267,26 @@ pub(crate) fn report(
         line("warning", "the preload outlasted the warm-up; give it more time with `preload`".to_owned());
     }
     for warning in warnings {
-        line("warning", names.reword(&warning.to_string()));
+        line("warning", warning.sentence().for_people(&names));
     }
     // A command promises nothing to Seedbed, so the fault limit matters only where it has had an effect.
     if guests.is_none() || report.extent.withheld > 0 || !report.extent.damaged.is_empty() {
-        line("faults", names.reword(&report.extent.to_string()));
+        line("faults", report.extent.sentence().for_people(&names));
     }
     line("digest", report.digest.to_string());
-    text += &evidence(&report.verdict);
+    text += &evidence(&run.ending);
     if let Some(guests) = guests {
         text += &answer_table(answers, &names);
         text += &properties::run_table(&guests.properties, verbose);
     }
     // Most situations are those of the built-in servers, and no command can reach them.
-    let shown = report.counts().filter(|(_, n)| *n > 0 || verbose && guests.is_none());
+    let shown = run.counts().filter(|(_, n)| *n > 0 || verbose && guests.is_none());
     let table_lines: Vec<_> = shown.map(|(name, n)| vec![name.to_owned(), count(n)]).collect();
     if !table_lines.is_empty() {
         text += "what happened\n";
     }
     text += &table(2, &table_lines);
-    text += &faults(spec, report, verbose);
+    text += &faults(spec, &run.faults, verbose);
     if report.verdict == Verdict::Ok {
         text += &unreached(report.bug, out, term);
         if operations.invoked > 0 && operations.answered == 0 {

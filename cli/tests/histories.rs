@@ -67,7 +67,7 @@ fn check_command_prints_a_verdict_per_file_and_the_totals() {
         "{out}"
     );
     assert!(out.contains("\n  invoked in  stale.log:5\n  signature   linearizable/read/"), "{out}");
-    assert!(out.contains("\n    > 0.005 s to 0.006 s c0 op2 read: nothing\n"), "{out}");
+    assert!(out.contains("\n    > 0.005s to 0.006s c0 op2 read: nothing\n"), "{out}");
     assert!(out.contains("\n2 histories: 1 ok, 1 violation, 0 unknown, 0 unreadable, in "), "{out}");
     dir.run(&["check", "good.jsonl"], 0);
 
@@ -163,7 +163,7 @@ fn consistency_flag_selects_the_checked_guarantee() {
     dir.write("back.jsonl", BACK);
     let (out, _) = dir.run(&["check", "back.jsonl", "--consistency", "monotonic-reads"], 1);
     let expected = "back.jsonl: violation (register, monotonic-reads, 4 operations, 4 answered)
-  read by c2 returned 1 at 8 s, but read by c2 had returned 2 at 6 s, which is newer: c1 invoked \
+  read by c2 returned 1 at 8.000s, but read by c2 had returned 2 at 6.000s, which is newer: c1 invoked \
 write(1) before write(2)
   invoked in  back.jsonl:8
   signature   monotonic-reads/read/went-back

@@ -70,10 +70,14 @@ fn size_limited_timeline_keeps_a_failure_that_occurs_early_in_the_run() {
 }
 
 #[test]
+#[expect(deprecated, reason = "a released function must keep working")]
 fn fired_fault_is_described_with_rounded_numbers() {
     let text = "name = 'x'\nbudget.time = '1s'\n[[fault]]\nkind = 'loss'\nat = '10ms'\nfor = '10ms'\nshare = 0.123456";
     let scenario = Scenario::parse("x.toml", text, &[]).unwrap_or_else(|error| panic!("{error}"));
     let spec = scenario.spec(Seed(1), None).expect("the scenario should yield a spec");
-    let report = seedbed_testbed::run_spec(&spec, seedbed_testbed::RunContext::default()).report;
+    let run = seedbed_testbed::run_spec(&spec, seedbed_testbed::RunContext::default());
+    let effect = run.faults.faults[0].effect.for_people(&spec.node_names());
+    assert!(effect.starts_with("12 % of messages on ") && effect.ends_with("; until 0.020 s"), "{effect}");
+    let report = run.report;
     assert!(report.fired[0].description().starts_with("12 % of messages on "), "{:?}", report.fired);
 }

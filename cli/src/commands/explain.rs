@@ -10,7 +10,6 @@ use testbed::replay::SavedRun;
 use testbed::show;
 use testbed::timeline::Keep;
 use testbed::view::page::{Chapter, Packed, Plot, Series, Tone};
-use testbed::view::wording::headline;
 
 use super::replay_line;
 use crate::args::JOBS_MAX;
@@ -87,8 +86,7 @@ pub(crate) fn run(args: &ExplainArgs, term: &Terminal) -> Result<Exit, Problem> 
     if args.json {
         term.json(&json!({ "verdict": replay.verdict, "futures": args.futures, "explanation": explanation }));
     }
-    let title =
-        format!("{} at {}", one_line(&headline(&replay.verdict.to_string())), seconds(explanation.failure.0));
+    let title = format!("{} at {}", one_line(&replay.verdict.headline()), seconds(explanation.failure.0));
     let mut lines = vec![
         term.paint(out, Style::Red, title).to_string(),
         format!("Chance of failure, {}:", method(args, &explanation)),
@@ -159,7 +157,7 @@ fn curve(explanation: &Explanation) -> Vec<String> {
 
 /// Two chapters: the curve of the chance of failure, and the failing run.
 fn chapters(args: &ExplainArgs, replay: &SavedRun, explanation: &Explanation) -> Vec<Packed> {
-    let mut chapter = Chapter::new("When it became inevitable", Tone::Bad, replay.verdict.to_string());
+    let mut chapter = Chapter::new("When it became inevitable", Tone::Bad, replay.verdict.headline());
     (chapter.reason, chapter.reproduce) = (
         Vec::from_iter(explanation.jumps.iter().map(sentence).chain(no_jump_note(explanation))).join(" "),
         as_called(),

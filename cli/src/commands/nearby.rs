@@ -100,7 +100,7 @@ impl NearbyCheck {
             ),
         };
         text += &format!("verdict     {}\n", show::verdict(&self.verdict(), out, term));
-        text += &show::evidence(&self.verdict());
+        text += &show::evidence(&self.ending);
         if found.is_some() {
             text += "note        to save that run, use --refresh instead of --expect pass\n";
         }

@@ -11,9 +11,9 @@ use std::sync::mpsc;
 use serde_json::{Value, json};
 use testbed::replay::{ReplayFile, SavedRun};
 use testbed::report::Fired;
+use testbed::timeline::sentence::rounded_time;
 use testbed::trail::{Recorder, Trail};
 use testbed::view::page::Chapter;
-use testbed::view::wording::{headline, plain};
 use testbed::{Digest, Report, RunContext, RunResult};
 
 use super::nearby::NearbyCheck;
@@ -108,17 +108,17 @@ fn replay_run(
     let mut nearby = None;
     let mut exit = if args.expect == ExpectedResult::Pass {
         text += &format!("now         {}\n", show::verdict(&report.verdict, out, term));
-        text += &show::evidence(&report.verdict);
+        text += &show::evidence(&run.ending);
         text += &format!("when saved  {}\n", show::verdict(&replay.verdict, out, term));
         nearby = NearbyCheck::run(&args.nearby, (file, replay), &run, term);
         text.extend(nearby.as_ref().map(|nearby| nearby.text(out, term)));
         nearby.as_ref().map_or(Exit::of(&run.ending), NearbyCheck::exit)
     } else if same {
         text += &format!("reproduced  {}\n", show::verdict(&report.verdict, out, term));
-        text += &show::evidence(&report.verdict);
+        text += &show::evidence(&run.ending);
         // The evidence of a user's own test does not say what happened before.
         if replay.spec.has_start_up() {
-            text += &show::faults(&replay.spec, report, true);
+            text += &show::faults(&replay.spec, &run.faults, true);
         }
         text += &format!("digest      {}\n", report.digest);
         Exit::of(&run.ending)
@@ -178,10 +178,9 @@ pub(super) fn chapter(file: &Path, replay: &SavedRun, run: &RunResult) -> Chapte
     );
     chapter.title = file.display().to_string();
     if run.report.digest != replay.digest {
-        chapter.facts.push((
-            "Differs from the saved run",
-            format!("when saved: {}", headline(&replay.verdict.to_string())),
-        ));
+        chapter
+            .facts
+            .push(("Differs from the saved run", format!("when saved: {}", replay.verdict.headline())));
     }
     chapter
 }
@@ -200,7 +199,7 @@ fn notes(replay: &SavedRun, folder: LineFolder) -> String {
         replay
             .spec
             .branches()
-            .map(|it| format!("branch      at {} with seed {}\n", plain(&it.at.to_string()), it.seed)),
+            .map(|it| format!("branch      at {} with seed {}\n", rounded_time(it.at), it.seed)),
     );
     text += &saved_by(&replay.seedbed);
     if replay.is_bundle() {

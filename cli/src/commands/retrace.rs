@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use testbed::explore::{Ending, Explored, Trace};
 use testbed::registry;
 use testbed::show::planted;
-use testbed::timeline::Timeline;
+use testbed::timeline::{Timeline, failure_headline};
 use testbed::view::page::{Chapter, Tone};
 
 use super::replay::saved_by;
@@ -88,7 +88,7 @@ pub(super) fn chapter_and_timeline(file: &Path, trace: &Trace) -> Result<(Chapte
     let explorer = load_explorer(file, trace)?;
     let followed = explorer.follow(&trace.actions);
     let (tone, verdict, reason) = match followed.ending {
-        Ending::Broken { law, message } => (Tone::Bad, format!("Violation of {law}"), message),
+        Ending::Broken { law, message } => (Tone::Bad, failure_headline(&law), message),
         Ending::Holds => (Tone::Good, "All laws hold".to_owned(), String::new()),
         Ending::Impossible { .. } => (
             Tone::Open,

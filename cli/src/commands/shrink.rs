@@ -124,8 +124,8 @@ fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term
         text += "            stopped before reaching a minimum; shrink the result to continue\n";
     }
     text += &format!("verdict     {}\n", show::verdict(&shrunk.report.verdict, out, term));
-    text += &show::evidence(&shrunk.report.verdict);
-    text += &show::faults(&shrunk.spec, &shrunk.report, true);
+    text += &show::violation(&shrunk.violation);
+    text += &show::faults(&shrunk.spec, &shrunk.faults, true);
     let again = replay_line(path, shrunk.spec.system.commands.is_some());
     text + &show::reproduce_line(&again, out, term)
 }

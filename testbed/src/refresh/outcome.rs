@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 
 use contract::Bugs;
-use run::{RunContext, RunResult, RunSpec, panics};
+use run::{RunContext, RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
 
 use crate::batch::{self, RunLimits};
 use crate::replay::SavedRun;
-use crate::report::{Ending, Finding, FindingKind, Fired, Report, Verdict};
+use crate::report::{Ending, Fired, Report, Violation};
 use crate::scenario::KnownFinding;
 use crate::shrink::passes_without_its_bug;
 
@@ -129,26 +129,14 @@ pub(super) fn has_saved_verdict(
         return false;
     }
     let report = &result.report;
-    let is_alike = saved.fails_alike(report) || is_same_assertion(&saved.verdict, &report.verdict);
+    let is_alike = saved.fails_alike(report) || is_same_assertion(saved, &result.ending);
     is_alike && (spec.bugs == Bugs::NONE || passes_without_its_bug(spec, limits))
 }
 
 /// An assertion that has moved keeps its words, and one that was reworded keeps its place.
-fn is_same_assertion(saved: &Verdict, now: &Verdict) -> bool {
-    let (Verdict::Violation(saved), Verdict::Violation(now)) = (saved, now) else { return false };
-    let agree_on = |part: fn(&Finding) -> Option<&str>| part(saved).is_some() && part(saved) == part(now);
-    let are_assertions = saved.kind() == FindingKind::Assertion && now.kind() == FindingKind::Assertion;
-    are_assertions && (agree_on(words) || agree_on(place))
-}
-
-fn words(assertion: &Finding) -> Option<&str> {
-    panics::message_of(&assertion.signature)
-}
-
-/// The file and the line. Released replays have the line only in their message.
-fn place(assertion: &Finding) -> Option<&str> {
-    let (_, rest) = assertion.message.split_once(" failed at ")?;
-    Some(rest.split_once(": ")?.0)
+fn is_same_assertion(saved: &SavedRun, now: &Ending) -> bool {
+    let Some(now) = now.violation().and_then(Violation::assertion) else { return false };
+    saved.assertion_words() == Some(now.words.as_str()) || saved.assertion_place() == Some(now.place.as_str())
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Replays: failed runs, saved so that they can be reproduced. `docs/reference/formats.md` describes the files.
 
 mod bundles;
+mod compat;
 mod folder;
 #[cfg(feature = "images")]
 mod images;

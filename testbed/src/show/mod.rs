@@ -5,12 +5,12 @@ mod curves;
 use contract::Bug;
 use run::limit::{Ask, Unfinished};
 use run::{RunContext, RunResult, RunSpec};
+use timeline::sentence::rounded_time;
 use timeline::{Keep, Recorder, Timeline};
 use view::page::{Chapter, Tone};
-use view::wording::plain;
 
 use crate::registry::{self, run_spec_within};
-use crate::report::{Properties, PropertyRuns, Report, Verdict};
+use crate::report::{Explanation, Properties, PropertyRuns, Report, Verdict};
 
 pub use self::curves::Curves;
 pub use crate::compat::{Recording, chapter};
@@ -58,18 +58,43 @@ pub fn record_within(
     Ok((result, once(Keep { until, ..keep }, quietly, RunContext::default())?.1))
 }
 
-/// The report chapter for a run, without its timeline.
+/// The report chapter for a run, without its timeline. A report has only exact texts, so prefer [`result_chapter`].
 pub fn run_chapter(spec: &RunSpec, report: &Report, reproduce: String) -> Chapter {
-    let title = format!("{}, seed {}", report.scenario, report.seed);
-    let mut chapter = Chapter::new(title, Tone::Open, report.verdict.to_string());
-    match &report.verdict {
-        Verdict::Ok => chapter.tone = Tone::Good,
-        Verdict::Inconclusive { .. } => {}
-        Verdict::Violation(finding) => {
-            (chapter.tone, chapter.reason) = (Tone::Bad, finding.message.clone());
-            chapter.evidence.clone_from(&finding.evidence);
-        }
+    let mut chapter = outline(spec, report, reproduce);
+    if let Verdict::Violation(finding) = &report.verdict {
+        explain(&mut chapter, finding.into());
     }
+    let faults =
+        report.faults().map(|fired| [rounded_time(fired.at), fired.name.clone(), fired.what.clone()]);
+    add_events(&mut chapter, faults, report.counts());
+    chapter
+}
+
+/// The report chapter for a run, without its timeline.
+pub fn result_chapter(spec: &RunSpec, run: &RunResult, reproduce: String) -> Chapter {
+    let mut chapter = outline(spec, &run.report, reproduce);
+    if let Some(violation) = run.ending.violation() {
+        explain(&mut chapter, violation.account().for_people());
+    }
+    let names = spec.node_names();
+    let faults = run.faults.faults.iter();
+    let faults = faults.map(|it| [rounded_time(it.at), it.name.clone(), it.effect.for_people(&names)]);
+    add_events(&mut chapter, faults, run.counts());
+    if let Some(guests) = &run.guests {
+        add_properties(&mut chapter, "Properties", &guests.properties);
+    }
+    chapter
+}
+
+/// The title, the verdict and the facts.
+fn outline(spec: &RunSpec, report: &Report, reproduce: String) -> Chapter {
+    let title = format!("{}, seed {}", report.scenario, report.seed);
+    let tone = match &report.verdict {
+        Verdict::Ok => Tone::Good,
+        Verdict::Inconclusive { .. } => Tone::Open,
+        Verdict::Violation(_) => Tone::Bad,
+    };
+    let mut chapter = Chapter::new(title, tone, report.verdict.headline());
     chapter.reproduce = reproduce;
     let has_engine = registry::find(&spec.system.name).is_some_and(|known| known.replicates);
     let engine = if has_engine { format!(" on {}", spec.engine) } else { String::new() };
@@ -87,26 +112,23 @@ pub fn run_chapter(spec: &RunSpec, report: &Report, reproduce: String) -> Chapte
     chapter.facts.push(("Messages", report.world.messages_sent.to_string()));
     chapter.facts.push(("Digest", report.digest.to_string()));
     chapter.facts.extend(planted(report.bug));
-    let faults = report.faults().map(|fired| {
-        [plain(&fired.at.to_string()), fired.name.clone(), plain(&fired.description_with(&names))]
-    });
-    chapter.table("Faults", ["Time", "Name", "What it did"], faults);
-    let reached = report.counts().filter(|(_, times)| *times > 0);
-    chapter.table(
-        "Situations reached",
-        ["Situation", "Times"],
-        reached.map(|(name, times)| [name.to_owned(), times.to_string()]),
-    );
     chapter
 }
 
-/// Like [`run_chapter`], with the properties of the run's commands.
-pub fn result_chapter(spec: &RunSpec, run: &RunResult, reproduce: String) -> Chapter {
-    let mut chapter = run_chapter(spec, &run.report, reproduce);
-    if let Some(guests) = &run.guests {
-        add_properties(&mut chapter, "Properties", &guests.properties);
-    }
-    chapter
+fn explain(chapter: &mut Chapter, explanation: Explanation) {
+    chapter.reason = explanation.message;
+    chapter.evidence = explanation.evidence;
+}
+
+fn add_events(
+    chapter: &mut Chapter,
+    faults: impl Iterator<Item = [String; 3]>,
+    counts: impl Iterator<Item = (&'static str, u64)>,
+) {
+    chapter.table("Faults", ["Time", "Name", "What it did"], faults);
+    let reached =
+        counts.filter(|(_, times)| *times > 0).map(|(name, times)| [name.to_owned(), times.to_string()]);
+    chapter.table("Situations reached", ["Situation", "Times"], reached);
 }
 
 /// Adds the table of properties to a chapter, if there are any.

@@ -44,7 +44,7 @@ use run::RunContext;
 use crate::batch::Runner;
 use crate::fingerprint::Fingerprints;
 use crate::replay::SavedRun;
-use crate::report::{Ending, FindingKind, Report, Verdict, Violation};
+use crate::report::{Ending, FaultLog, FindingKind, Report, Verdict, Violation};
 use crate::scenario::{KnownFinding, Source};
 use crate::spec::RunSpec;
 use crate::trail::Trail;
@@ -112,6 +112,8 @@ pub struct ShrunkRun {
     pub cut_short: bool,
     /// The violation of its run.
     pub violation: Violation,
+    /// The faults of its run.
+    pub faults: FaultLog,
     host_paths: Option<BTreeSet<PathBuf>>,
 }
 

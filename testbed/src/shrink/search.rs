@@ -166,6 +166,7 @@ impl<'a, 'r> ShrinkSearch<'a, 'r> {
             runs: self.runs,
             cut_short: self.stopped,
             violation: self.best.violation.clone(),
+            faults: self.best.faults.clone(),
             host_paths: self.best.host_paths.clone(),
         }
     }

@@ -10,7 +10,7 @@ use sim::code::{BusyLoop, CodePlace};
 
 use super::weight::weight;
 use crate::batch;
-use crate::report::{Ending, Fired, Report, ThreadStall, Violation};
+use crate::report::{Ending, FaultLog, Fired, Report, ThreadStall, Violation};
 use crate::scenario::KnownFinding;
 
 /// A run with a violation.
@@ -19,6 +19,7 @@ pub(super) struct FailureSummary {
     pub(super) violation: Violation,
     #[serde(deserialize_with = "batch::report::deserialize")]
     pub(super) report: Report,
+    pub(super) faults: FaultLog,
     /// Its faults and its end, in the time of the spec.
     pub(super) fired: Vec<Fired>,
     pub(super) end: Time,
@@ -77,6 +78,7 @@ impl FailureSummary {
             witnesses: run.witnesses,
             invoked: run.invoked,
             report: run.report,
+            faults: run.faults,
         })
     }
 

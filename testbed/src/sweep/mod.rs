@@ -28,7 +28,7 @@ mod work;
 pub use sim::code::{FileCoverage, FunctionCoverage};
 
 pub use caveat::{Caveat, Conclusion};
-pub use record::{RunRecord, summary_evidence};
+pub use record::{RunRecord, summary, summary_evidence};
 pub use select::{Selection, SelectionError};
 pub use tally::{Count, Group, Outcome, Tally};
 pub use totals::{

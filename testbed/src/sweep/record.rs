@@ -12,7 +12,7 @@ use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
 use crate::replay::SavedRun;
 use crate::report::{
-    Ending, Finding, FindingKind, Properties, Report, RunWarning, SITUATIONS, Violation, lasting,
+    Ending, Explanation, Finding, FindingKind, Properties, RunWarning, SITUATIONS, Violation, lasting,
 };
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::trail::Recorder;
@@ -60,6 +60,9 @@ pub struct RunRecord {
     /// See [`summary_evidence`].
     #[serde(skip_serializing_if = "is_default")]
     pub(super) evidence: Vec<String>,
+    /// The violation's [`summary`]. Records of 0.4.0 lack it.
+    #[serde(skip_serializing_if = "is_default")]
+    summary: Option<Box<Explanation>>,
     /// The time or memory limit that ended the run.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) unfinished: Option<String>,
@@ -112,15 +115,24 @@ impl From<WholeRecord> for RunRecord {
     }
 }
 
-/// The evidence that a summary shows. The message of a liveness finding says nothing without the nodes' states, nor
-/// that of a stopped command without its output.
-pub fn summary_evidence(finding: &Finding) -> &[String] {
-    let lines_max = match finding.kind() {
+/// How many lines of evidence a summary shows. The message of a liveness finding says nothing without the nodes' states,
+/// nor that of a stopped command without its output.
+fn summary_lines_max(kind: FindingKind) -> usize {
+    match kind {
         FindingKind::Liveness => 9,
         FindingKind::NodeStopped | FindingKind::Test => usize::MAX,
         _ => 0,
-    };
-    &finding.evidence[..finding.evidence.len().min(lines_max)]
+    }
+}
+
+/// The exact evidence that a summary shows.
+pub fn summary_evidence(finding: &Finding) -> &[String] {
+    &finding.evidence[..finding.evidence.len().min(summary_lines_max(finding.kind()))]
+}
+
+/// The message and the evidence that a summary shows, for people.
+pub fn summary(violation: &Violation) -> Explanation {
+    violation.account().summary(summary_lines_max(violation.kind))
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -209,18 +221,25 @@ impl RunRecord {
         known: &[KnownFinding],
     ) -> Self {
         match result.and_then(RunResult::finished) {
-            Ok(run) => Self {
-                known_finding: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
-                warnings: run.warnings,
-                properties: run.guests.as_ref().map(|guests| guests.properties.clone()).unwrap_or_default(),
-                unsupported: run.guests.unwrap_or_default().unsupported_calls,
-                usual: if run.ending == Ending::Passed {
-                    usual::judge(claims, &run.measurements)
-                } else {
-                    Vec::new()
-                },
-                ..Self::of(&run.report, &run.ending)
-            },
+            Ok(run) => {
+                let record = Self::of(&run);
+                Self {
+                    known_finding: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
+                    warnings: run.warnings,
+                    properties: run
+                        .guests
+                        .as_ref()
+                        .map(|guests| guests.properties.clone())
+                        .unwrap_or_default(),
+                    unsupported: run.guests.unwrap_or_default().unsupported_calls,
+                    usual: if run.ending == Ending::Passed {
+                        usual::judge(claims, &run.measurements)
+                    } else {
+                        Vec::new()
+                    },
+                    ..record
+                }
+            }
             Err(why) => Self::unfinished(why.to_string()),
         }
     }
@@ -238,20 +257,20 @@ impl RunRecord {
         Self { violation, finding, ..self }
     }
 
-    fn of(report: &Report, ending: &Ending) -> Self {
+    fn of(RunResult { report, ending, faults, .. }: &RunResult) -> Self {
         let mut counts: Vec<_> = SITUATIONS.iter().map(|situation| (situation.count)(report)).collect();
         while counts.pop_if(|count| count.is_none()).is_some() {}
-        let own = report.counts().skip(counts.iter().flatten().count());
         let mut record = Self {
             digest: Some(report.digest),
             ns: report.simulated.0,
-            own: own.map(|(name, times)| (name.to_owned(), times)).collect(),
+            own: faults.situations.iter().map(|it| (it.name.clone(), it.times)).collect(),
             counts,
             outcome: Outcome::from(&report.verdict),
             undecided: match ending {
                 Ending::BadInput(why) | Ending::Undecided(why) => Some(why.clone()),
                 _ => None,
             },
+            summary: ending.violation().map(summary).map(Box::new),
             bad_input: matches!(ending, Ending::BadInput(_)),
             idle: report.operations.invoked == 0,
             met_bug: report.bug.is_some_and(|bug| bug.was_consulted()),
@@ -280,6 +299,16 @@ impl RunRecord {
     /// The [violation](Self::violation) as its released type.
     pub fn finding(&self) -> Option<&Finding> {
         self.finding.as_deref()
+    }
+
+    /// The text of its violation for people. An older record has only exact words.
+    pub(super) fn summary(&self) -> Explanation {
+        let mut exact = Explanation::default();
+        if let Outcome::Violation { message, .. } = &self.outcome {
+            exact.message.clone_from(message);
+            exact.evidence.clone_from(&self.evidence);
+        }
+        self.summary.as_deref().cloned().unwrap_or(exact)
     }
 
     /// The signature of its violation, unless that is a known finding.

@@ -11,7 +11,7 @@ use super::index_set::IndexSet;
 use super::{Group, RunRecord, Tally, Task, Work};
 use crate::batch::{Runner, Workers};
 use crate::replay::{Replay, SavedRun};
-use crate::report::{Properties, RunWarning, Violation};
+use crate::report::{Explanation, Properties, RunWarning, Violation};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError, Seeds};
 use crate::spec::RunSpec;
 use crate::twice::Difference;
@@ -104,6 +104,8 @@ pub struct KnownRuns<'a> {
 pub struct FindingDetails {
     /// The [evidence](super::summary_evidence) of the lowest seed.
     pub evidence: Vec<String>,
+    /// The [message and evidence](super::summary) of that seed, for people.
+    pub summary: Explanation,
     /// The whole violation of that seed, unless its record was read from a file.
     pub violation: Option<Violation>,
     /// Empty unless the sweep saves replays.
@@ -308,6 +310,7 @@ impl<'a> Sweep<'a> {
             let details = totals.details.entry(signature.clone()).or_default();
             if totals.tally.findings[signature].first == record.seed() {
                 details.evidence.clone_from(&record.evidence);
+                details.summary = record.summary();
                 details.violation = record.violation().cloned();
             }
         }

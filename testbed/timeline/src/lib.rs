@@ -9,6 +9,7 @@
 
 mod blame;
 mod check;
+mod compat;
 mod event;
 mod guests;
 mod history;
@@ -252,19 +253,6 @@ impl Timeline {
             text.drain(.."g0 ".len());
         }
         text
-    }
-
-    /// The nodes that a text names.
-    #[deprecated(note = "use `Blame::nodes` or `Band::nodes`, which do not depend on wording")]
-    pub fn nodes_in(&self, text: &str) -> Vec<NodeId> {
-        let numbers = text
-            .split(|c: char| !c.is_alphanumeric())
-            .filter_map(|word| word.strip_prefix('n')?.parse().ok());
-        let mut nodes: Vec<NodeId> =
-            numbers.filter(|number| (1..=self.nodes).contains(number)).map(NodeId).collect();
-        nodes.sort();
-        nodes.dedup();
-        nodes
     }
 }
 

@@ -31,37 +31,12 @@ impl NodeNames {
         (1..).map(NodeId).zip(&self.0).find(|(_, known)| *known == name).map(|(node, _)| node)
     }
 
-    /// Replaces each word such as `n2` in a text of the simulator, which knows only those.
-    pub fn reword(&self, text: &str) -> String {
-        let is_end = |letter: char| !letter.is_alphanumeric() && !matches!(letter, '_' | '/');
-        let mut reworded = String::new();
-        for piece in text.split_inclusive(is_end) {
-            let word = piece.trim_end_matches(is_end);
-            let name = word.strip_prefix('n').and_then(|number| self.given(number.parse().ok()?));
-            reworded += name.unwrap_or(word);
-            reworded += &piece[word.len()..];
-        }
-        reworded
-    }
-
     /// Whether a node has a name other than its number.
     pub(crate) fn has(&self, node: NodeId) -> bool {
         self.of(node) != node.to_string()
     }
 
-    fn given(&self, number: u16) -> Option<&str> {
+    pub(crate) fn given(&self, number: u16) -> Option<&str> {
         self.0.get(usize::from(number).checked_sub(1)?).map(String::as_str)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_whole_words_are_reworded() {
-        let names = NodeNames::new(vec!["db-1".to_owned(), "api-1".to_owned()]);
-        assert_eq!(names.reword("cut n1>n2, n2's disk"), "cut db-1>api-1, api-1's disk");
-        assert_eq!(names.reword("n3 n0 n12 on1 /data/n1 n1_x"), "n3 n0 n12 on1 /data/n1 n1_x");
     }
 }

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 use testbed::checker::formats::{FormatError, Judged, Recording};
 use testbed::checker::models::eventual_set::{self, EVENTUAL, JudgedSets};
 use testbed::checker::models::{AnyModel, Model};
-use testbed::checker::{Budget, Consistency, Verdict, Violation};
-use testbed::view::wording::plain;
+use testbed::checker::{Budget, Consistency, Verdict};
+use testbed::report::{Explanation, Violation};
 
 use super::source::option_error;
 use crate::term::{OutputStream, Style, Terminal};
@@ -20,6 +20,8 @@ pub(super) struct ConsistencyResult {
     /// The name of the consistency model.
     pub(super) promise: String,
     pub(super) judged: Judged,
+    /// The violation of that verdict, with its words for people.
+    pub(super) violation: Option<Violation>,
     /// Why the final reads show nothing. Only eventual consistency needs them.
     pub(super) missing_evidence: Option<&'static str>,
 }
@@ -32,8 +34,10 @@ impl ConsistencyResult {
         budget: Budget,
     ) -> Result<Self, FormatError> {
         let judged = model.judge_weak(recording, promise, budget)?;
+        let violation =
+            violation_of(&judged, recording, |other| model.judge_weak(other, promise, budget).ok());
         let promise = if model.is_rule() { model.name.to_owned() } else { promise.to_string() };
-        Ok(Self { model, promise, judged, missing_evidence: model.missing_evidence(recording) })
+        Ok(Self { model, promise, judged, violation, missing_evidence: model.missing_evidence(recording) })
     }
 
     /// Checks eventual consistency, which is defined for sets alone.
@@ -52,7 +56,9 @@ impl ConsistencyResult {
         };
         let JudgedSets { judged, has_stable_elements, .. } = eventual_set::judge(recording)?;
         let missing_evidence = (!has_stable_elements).then_some(eventual_set::NO_STABLE_ELEMENT);
-        Ok(Self { model, promise: EVENTUAL.to_owned(), judged, missing_evidence })
+        let violation =
+            violation_of(&judged, recording, |other| Some(eventual_set::judge(other).ok()?.judged));
+        Ok(Self { model, promise: EVENTUAL.to_owned(), judged, violation, missing_evidence })
     }
 
     /// The result as text.
@@ -69,8 +75,8 @@ impl ConsistencyResult {
         let is_default = promise == Consistency::default().name() || model.is_rule();
         let promise = if is_default { String::new() } else { format!("{promise}, ") };
         let _ = writeln!(text, " ({}, {promise}{operations}, {answered} answered)", model.name);
-        if let Verdict::Violation(violation) = &judged.verdict {
-            text += &plain(&evidence(file, judged.line, violation));
+        if let Some(violation) = &self.violation {
+            text += &evidence(file, judged.line, violation);
         }
         text
     }
@@ -98,13 +104,23 @@ pub(super) fn is_set(model: &Model) -> bool {
     matches!(model.name, "set" | "set-full")
 }
 
+fn violation_of(
+    judged: &Judged,
+    recording: &Recording,
+    judge: impl FnOnce(&Recording) -> Option<Judged>,
+) -> Option<Violation> {
+    let Verdict::Violation(found) = &judged.verdict else { return None };
+    Some(Violation::of_recording(found, recording, |other| Some(judge(other)?.verdict)))
+}
+
 fn evidence(file: &Path, line: Option<usize>, violation: &Violation) -> String {
-    let mut text = format!("  {violation}\n");
+    let Explanation { message, evidence, .. } = violation.account().for_people();
+    let mut text = format!("  {message}\n");
     if let Some(line) = line {
         let _ = writeln!(text, "  invoked in  {}:{line}", file.display());
     }
-    let _ = writeln!(text, "  signature   {}\n  window", violation.signature());
-    for line in &violation.window {
+    let _ = writeln!(text, "  signature   {}\n  window", violation.signature);
+    for line in &evidence {
         let _ = writeln!(text, "    {line}");
     }
     text

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use testbed::checker::Verdict;
 use testbed::checker::formats::{Kind, Record, Recording};
-use testbed::timeline::{Blame, Timeline};
+use testbed::timeline::{Blame, Timeline, failure_headline};
 use testbed::view::page::{Chapter, Packed, Tone};
 
 use super::{CheckResult, FileReport, HistoryVerdict};
@@ -30,13 +30,15 @@ pub(super) fn of_history(
                 ("Operations", operations),
             ];
             chapter.facts.extend(it.judged.line.map(|line| ("Invoked in line", line.to_string())));
-            match &it.judged.verdict {
-                Verdict::Ok => (None, None),
-                Verdict::Unknown(exhausted) => (None, Some(*exhausted)),
-                Verdict::Violation(violation) => {
-                    chapter.evidence.clone_from(&violation.window);
-                    (Some(Blame::of_violation(violation)), None)
+            match (&it.judged.verdict, &it.violation) {
+                (Verdict::Violation(found), Some(violation)) => {
+                    let explanation = violation.account().for_people();
+                    chapter.reason = explanation.message;
+                    chapter.evidence = explanation.evidence;
+                    (Some(violation.blame_of(found)), None)
                 }
+                (Verdict::Unknown(exhausted), _) => (None, Some(*exhausted)),
+                _ => (None, None),
             }
         }
         HistoryVerdict::Transactions(it) => {
@@ -47,6 +49,7 @@ pub(super) fn of_history(
                 ("Holds", it.strongest()),
             ];
             let anomaly = it.violation();
+            chapter.reason = anomaly.map(ToString::to_string).unwrap_or_default();
             (
                 anomaly.map(|anomaly| {
                     Blame::of_anomaly(level, anomaly, |number| {
@@ -62,9 +65,8 @@ pub(super) fn of_history(
         chapter.facts.retain(|(name, _)| *name != "Holds");
     } else if let Some(exhausted) = exhausted {
         (chapter.tone, chapter.verdict) = (Tone::Open, format!("Unknown: {exhausted}"));
-    } else if let Some(Blame { law, message, .. }) = &blame {
-        (chapter.tone, chapter.verdict, chapter.reason) =
-            (Tone::Bad, format!("Violation of {law}"), message.clone());
+    } else if let Some(blame) = &blame {
+        (chapter.tone, chapter.verdict) = (Tone::Bad, failure_headline(&blame.law));
     }
     chapter.facts.extend(notes.iter().map(|note| ("Note", note.clone())));
     let others = args.files.iter().filter(|other| *other != file).map(|other| other.as_os_str());

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use testbed::batch::RunLimits;
 use testbed::report::{Ending, FindingKind};
 use testbed::scenario::{Scenario, Seeds};
-use testbed::show::{self, run_chapter};
+use testbed::show::{self, result_chapter};
 use testbed::shrink::{Effort, shrink_on};
 use testbed::timeline::Keep;
 use testbed::view::page;
@@ -137,7 +137,7 @@ impl<'a> Grader<'a> {
         record(scenario.source().clone(), spec.clone()).save(&replay)?;
         let (has_commands, (run, timeline)) =
             (scenario.commands().is_some(), show::record(&spec, Keep::default(), None));
-        let chapter = run_chapter(&spec, &run.report, replay_line(&replay, has_commands));
+        let chapter = result_chapter(&spec, &run, replay_line(&replay, has_commands));
         let report = write("html", &page::html(&[chapter.pack(Some(timeline), 1)]))?;
         let saved = Some(SavedFailure { replay, report, has_commands });
         Ok(TestFailure { seed, ending: run.ending, scenario: file, saved })

@@ -4,8 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use testbed::Verdict;
-use testbed::report::Ending;
-use testbed::view::wording::plain;
+use testbed::report::{Ending, Explanation};
 
 use super::GradeArgs;
 use super::attempt::{TestFailure, TestOutcome, TestResult};
@@ -46,15 +45,15 @@ impl TestFailure {
 
     fn message(&self) -> String {
         match &self.verdict() {
-            Verdict::Violation(finding) => plain(&one_line(&finding.message)),
-            Verdict::Inconclusive { what } => plain(&one_line(what)),
+            Verdict::Violation(_) => one_line(&self.explanation().message),
+            Verdict::Inconclusive { what } => one_line(what),
             // A program that draws from `RDRAND`, or a file that changes meanwhile, can do this.
             Verdict::Ok => "the run failed, but passed when it was repeated".to_owned(),
         }
     }
 
-    fn evidence(&self) -> &[String] {
-        self.ending.violation().map_or(&[], |violation| &violation.evidence)
+    fn explanation(&self) -> Explanation {
+        self.ending.violation().map(|violation| violation.account().for_people()).unwrap_or_default()
     }
 
     fn hint<'a>(&self, test: &'a LabTest) -> &'a str {
@@ -76,7 +75,8 @@ impl TestFailure {
 
     fn text(&self, test: &LabTest) -> String {
         let mut lines = vec![wrapped(&format!("  {:<8}", format!("seed {} ", self.seed)), &self.message())];
-        let mut evidence = Vec::from_iter(self.evidence().iter().map(String::as_str));
+        let explanation = self.explanation();
+        let mut evidence = Vec::from_iter(explanation.evidence.iter().map(String::as_str));
         evidence.retain(|line| !line.trim().is_empty());
         // Rust and Go name an error in its first lines, and Python in its last.
         if evidence.len() > FIRST_LINES + LAST_LINES {
@@ -84,7 +84,7 @@ impl TestFailure {
         }
         for line in evidence {
             let words = line.trim_start_matches(' ');
-            lines.push(wrapped(&" ".repeat(10 + line.len() - words.len()), &plain(&one_line(words))));
+            lines.push(wrapped(&" ".repeat(10 + line.len() - words.len()), &one_line(words)));
         }
         lines.push(wrapped("  hint    ", self.hint(test)));
         lines.extend(self.saved.iter().map(|saved| format!("  report  {}", saved.report.display())));

@@ -6,8 +6,7 @@ use serde_json::{Value, json};
 use testbed::Digest;
 use testbed::hunt::Hunt;
 use testbed::report::Finding;
-use testbed::sweep::{End, summary_evidence};
-use testbed::view::wording::plain;
+use testbed::sweep::{self, End};
 
 use super::{BadTrial, HuntArgs, HuntFinding, HuntResults};
 use crate::commands::replay_line;
@@ -64,8 +63,7 @@ pub(super) fn show(
     let open = results
         .inconclusive
         .iter()
-        .map(|(runs, why)| format!("{} inconclusive; the first: {why}", count(*runs)))
-        .map(|note| plain(&note));
+        .map(|(runs, why)| format!("{} inconclusive; the first: {why}", count(*runs)));
     lines.extend(open.chain(unmet.map(bug_not_reached)).map(|note| wrapped("  ", &one_line(&note))));
     lines.extend(results.difference.iter().map(ToString::to_string));
     let of = |scenario: &str| if hunts.len() > 1 { format!(" of {scenario}") } else { String::new() };
@@ -90,12 +88,12 @@ pub(super) fn show(
         lines.push(wrapped("    ", &shift.to_string()));
     }
     for HuntFinding { scenario, violation, run, kept, has_commands, .. } in &results.found {
-        let finding = &Finding::from(violation.clone());
         let of = of(scenario);
-        let what = one_line(&format!("{}{of} in run {}", finding.signature, count(*run)));
+        let what = one_line(&format!("{}{of} in run {}", violation.signature, count(*run)));
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
-        let told = [&finding.message].into_iter().chain(summary_evidence(finding)).map(|line| one_line(line));
-        lines.extend(plain(&Vec::from_iter(told).join("\n")).lines().map(|line| wrapped("    ", line)));
+        let summary = sweep::summary(violation);
+        let told = [&summary.message].into_iter().chain(&summary.evidence);
+        lines.extend(told.map(|line| wrapped("    ", &one_line(line))));
         lines.extend(kept.first().map(|path| format!("    replay: {}", replay_line(path, *has_commands))));
         lines.extend(kept.lost.iter().map(|lost| {
             format!(

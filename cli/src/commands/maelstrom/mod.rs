@@ -14,7 +14,7 @@ use std::path::Path;
 
 use testbed::report::{Ending, FindingKind};
 use testbed::scenario::{Scenario, Seeds};
-use testbed::show::run_chapter;
+use testbed::show::result_chapter;
 use testbed::{RunContext, Seed};
 
 use self::args::{MaelstromCommand, TestArgs};
@@ -121,8 +121,7 @@ fn test_seed(
     let mut text = show::report(&spec, &run, watch.elapsed(), false, OutputStream::Stdout, term);
     text += &guests::unsupported_note(run.guests.as_ref());
     term.write_summary(OutputStream::Stdout, &text);
-    let chapter =
-        run_chapter(&spec, &run.report, reproduce(scenario.source(), changes, seed)).pack(timeline, 1);
+    let chapter = result_chapter(&spec, &run, reproduce(scenario.source(), changes, seed)).pack(timeline, 1);
     [&args.page, &view.page].into_iter().try_for_each(|page| page.write(term, || vec![chapter.clone()]))?;
     let (exit, text) = conclusion(&run.ending, &shrink_line(&store.scenario(), seed, changes));
     term.write(OutputStream::Stdout, &text);

@@ -3,7 +3,7 @@
 use script::{PROTOCOLS, Played, Protocol, Runner, Setting};
 use testbed::registry::MONITORS;
 use testbed::show::planted;
-use testbed::timeline::Timeline;
+use testbed::timeline::{Timeline, failure_headline};
 use testbed::view::page::{Chapter, Tone};
 
 use crate::args::PlayArgs;
@@ -62,7 +62,7 @@ pub(super) fn play(args: &PlayArgs, source: &str) -> Result<Vec<(Chapter, Timeli
     let several = timelines.len() > 1;
     let judged = |(number, timeline): (u32, Timeline)| {
         let (tone, verdict, reason) = match (&timeline.blame, &differs) {
-            (Some(blame), _) => (Tone::Bad, format!("Violation of {}", blame.law), blame.message.clone()),
+            (Some(blame), _) => (Tone::Bad, failure_headline(&blame.law), blame.message.clone()),
             (None, Some(how)) => (Tone::Open, "Not as written".to_owned(), how.clone()),
             (None, None) => (Tone::Good, "No monitor found a violation".to_owned(), String::new()),
         };

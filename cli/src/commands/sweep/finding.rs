@@ -1,7 +1,6 @@
 //! A finding as lines of text, which all outputs share.
 
 use testbed::sweep::{KnownRuns, SweepFinding};
-use testbed::view::wording::plain;
 
 use crate::changes::ScenarioChanges;
 use crate::commands::{replay_line, reproduce};
@@ -17,7 +16,7 @@ pub(super) fn command(finding: &SweepFinding<'_>) -> String {
 
 /// The finding's message and evidence, and the commands that repeat it.
 pub(super) fn lines(finding: &SweepFinding<'_>) -> Vec<String> {
-    let mut lines = description(finding, &finding.details.evidence);
+    let mut lines = description(finding, &finding.details.summary.evidence);
     lines.extend(commands(finding).into_iter().map(|(label, command)| format!("{label}{command}")));
     lines
 }
@@ -30,9 +29,8 @@ pub(super) fn known_seeds(known: &KnownRuns<'_>) -> String {
 
 /// The finding's message with some of its evidence, and why it has no replay.
 pub(super) fn description(finding: &SweepFinding<'_>, evidence: &[String]) -> Vec<String> {
-    let evidence = evidence.iter().map(|line| format!("\n  {}", one_line(line)));
-    let text = plain(&(one_line(&finding.group.message) + &String::from_iter(evidence)));
-    let mut lines = Vec::from_iter(text.split('\n').map(str::to_owned));
+    let mut lines = vec![one_line(&finding.details.summary.message)];
+    lines.extend(evidence.iter().map(|line| format!("  {}", one_line(line))));
     let replays = &finding.details.replays;
     let lost = replays.lost.as_ref().filter(|_| replays.first().is_none());
     lines.extend(lost.map(|lost| format!("not saved: {}", lost.error)));

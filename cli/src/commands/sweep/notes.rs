@@ -2,7 +2,6 @@
 
 use testbed::scenario::Scenario;
 use testbed::sweep::{Caveat, Conclusion, ScenarioTotals, Sweep};
-use testbed::view::wording::plain;
 
 use super::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
@@ -71,7 +70,7 @@ fn note<'a>(totals: Option<&ScenarioTotals<'a>>, caveat: &Caveat) -> SweepCaveat
         Caveat::PropertyMissed { name, status } => ("inconclusive", properties::miss(name, *status)),
         Caveat::Warning(warning) => {
             let names = scenario.and_then(Scenario::commands).map(|it| it.node_names()).unwrap_or_default();
-            ("warning", names.reword(&warning.to_string()))
+            ("warning", warning.sentence().for_people(&names))
         }
         Caveat::Shifted(shift) => ("unusual", shift.to_string()),
         Caveat::ShardConflict(shard) => {
@@ -100,7 +99,7 @@ fn note<'a>(totals: Option<&ScenarioTotals<'a>>, caveat: &Caveat) -> SweepCaveat
         other => ("note", format!("{other:?}")),
     };
     let reason = match (caveat, totals.and_then(|totals| totals.first_undecided.as_ref())) {
-        (Caveat::Inconclusive { .. }, Some((seed, why))) => Some(format!("seed {seed}: {}", plain(why))),
+        (Caveat::Inconclusive { .. }, Some((seed, why))) => Some(format!("seed {seed}: {why}")),
         _ => None,
     };
     SweepCaveat { scenario, label, text, reason, exit: caveat.conclusion().into() }

@@ -4,7 +4,6 @@ use testbed::show;
 use testbed::sweep::SweepFinding;
 use testbed::timeline::Keep;
 use testbed::view::page::{Chapter, Mark, Packed, Plot, Tone};
-use testbed::view::wording::plain;
 
 use super::summary::{pace, progress, simulated, title, verdicts};
 use super::{SweepReport, finding, notes};
@@ -54,12 +53,12 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
         ("Took", pace(report)),
     ];
     chapter.facts.extend(show::planted(sweep.work.bug));
-    let found = sweep.findings().map(|SweepFinding { scenario, signature, group, .. }| {
+    let found = sweep.findings().map(|SweepFinding { scenario, signature, group, details, .. }| {
         [
             signature.to_owned(),
             count(group.seeds),
             format!("{}, seed {}", scenario.name(), group.first),
-            plain(&group.message),
+            details.summary.message.clone(),
         ]
     });
     chapter.table("Findings", ["Signature", "Seeds", "First run", "Reason"], found);

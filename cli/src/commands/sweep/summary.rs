@@ -160,9 +160,10 @@ impl SummaryFormatter<'_> {
             self.sweep.findings().partition(|it| signatures.insert(it.signature));
         // Findings with the same signature are the same kind of failure. Print the first in full and the repeats
         // briefly, so that more findings fit on the screen.
-        let distinct = distinct.iter().map(|it| self.finding(it, &it.details.evidence));
-        let repeated =
-            repeated.iter().map(|it| self.finding(it, if self.verbose { &it.details.evidence } else { &[] }));
+        let distinct = distinct.iter().map(|it| self.finding(it, &it.details.summary.evidence));
+        let repeated = repeated
+            .iter()
+            .map(|it| self.finding(it, if self.verbose { &it.details.summary.evidence } else { &[] }));
         let all = Vec::from_iter(distinct.chain(repeated));
         // Limit the output by lines, not by findings, because a finding printed in full is several times longer
         // than a brief one.

@@ -12,6 +12,7 @@
 //! | [`Moment`], [`Measure`] | [`Sample`] |
 
 mod adapter;
+mod sentences;
 mod system;
 
 use std::cell::RefCell;

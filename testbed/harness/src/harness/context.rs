@@ -16,7 +16,7 @@ use timeline::Recorder;
 use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
-use crate::report::{Ending, Fact, FaultLog, Fired, GuestReport, NodeAnswers, Report, RunWarning};
+use crate::report::{Ending, Fact, FaultLog, Fired, GuestReport, NodeAnswers, Report, RunWarning, lasting};
 use crate::shell::Shell;
 use crate::watch::coverage::Coverage;
 
@@ -129,6 +129,13 @@ impl RunResult {
     /// A time of this run as a time of its spec.
     pub fn spec_time(&self, at: Time) -> Time {
         Time::ZERO + at.since(self.load_start)
+    }
+
+    /// How often the run reached each of the [`SITUATIONS`](crate::report::SITUATIONS), and each situation that its
+    /// programs define.
+    pub fn counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        let own = self.faults.situations.iter().map(|it| (lasting(&it.name), it.times));
+        self.report.built_in_counts().chain(own)
     }
 
     /// The faults that fired, at the times of the spec. Further runs can be planned from those.

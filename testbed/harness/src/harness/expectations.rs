@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contract::Time;
+use timeline::sentence;
 
 use crate::measure::{Expectation, Sample, TimingLog, Window};
 use crate::nemesis::{Calendar, Wake};
-use crate::report::Finding;
+use crate::report::Violation;
 use crate::report::cost;
 use crate::spec::RunSpec;
 
@@ -31,7 +32,7 @@ impl MetricSnapshots {
     }
 
     /// Returns the first unmet expectation of a completed run.
-    pub(crate) fn unmet(&self, spec: &RunSpec, log: &TimingLog, end: &Sample) -> Option<Finding> {
+    pub(crate) fn unmet(&self, spec: &RunSpec, log: &TimingLog, end: &Sample) -> Option<Violation> {
         let at = |time: Time| match self.samples.get(&time) {
             _ if time == Time::ZERO => Sample::default(),
             Some(sample) => *sample,
@@ -43,12 +44,14 @@ impl MetricSnapshots {
             let (holds, value) = expected.that.judge_window(&window);
             let Expectation { name, that, from, until } = expected;
             (!holds).then(|| {
-                let message = format!(
-                    "{name}: expected {that} from {from} to {until}, but {} was {value}",
-                    that.subject()
+                let subject = that.subject();
+                let statement = sentence!(
+                    "{name}: expected {that} from {from} to {until}, but {subject} was {value}",
+                    from,
+                    until
                 );
                 cost::exceeded(expected, value)
-                    .unwrap_or_else(|| Finding::of_run(&format!("expect/{name}"), message, Vec::new()))
+                    .map_or_else(|| Violation::stating(&format!("expect/{name}"), statement), Violation::from)
             })
         })
     }

@@ -55,7 +55,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         }
         let judged = loaded.filter(|_| spec.has_overtime_for_read_back()).unwrap_or(last);
         let mut ending = match (checked, expectations.unmet(&spec, &records.timings, &judged)) {
-            (Ending::Passed, Some(finding)) => Ending::Violation(finding.into()),
+            (Ending::Passed, Some(violation)) => Ending::Violation(violation),
             (Ending::Passed, None) => last_verdict.unwrap_or(Ending::Passed),
             (ending, _) => ending,
         };

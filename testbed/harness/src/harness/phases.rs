@@ -12,7 +12,7 @@ use std::rc::Rc;
 
 use contract::{Time, WireSize};
 use sim::Event;
-use timeline::sentence;
+use timeline::{Sentence, sentence};
 
 use super::expectations::MetricSnapshots;
 use super::system::System;
@@ -109,7 +109,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     pub(super) fn unexplained_stop(&self, nemesis: &Nemesis) -> Option<Violation> {
         let (node, stop) = nemesis.unexplained()?;
         observe::prompt(&self.recorder, self.world.now(), *node, || "stops by itself".to_owned());
-        let statement = sentence!("{node} stopped by itself: {why}", node = node, why = &stop.why);
+        let statement =
+            sentence!("{node} stopped by itself: {why}", node = node, why = Sentence::quote(&stop.why));
         Some(Violation::stating("node-stopped", statement).with_nodes([*node]))
     }
 }

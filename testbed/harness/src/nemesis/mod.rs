@@ -34,7 +34,7 @@ mod requests;
 mod stalls;
 mod steps;
 mod stops;
-mod strike;
+pub(crate) mod strike;
 mod target;
 mod traps;
 mod triggers;

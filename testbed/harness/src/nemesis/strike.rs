@@ -3,17 +3,14 @@
 use contract::{Address, ClientId, NodeId};
 use sim::config::Links;
 use sim::fault::{ClientPause, Fault, Planned, Struck};
-use timeline::NodeNames;
 
-use crate::observe::fault_words::describe_fault;
-use crate::report::Fired;
 use crate::spec::plan::{Action, Kind, Scope, Setting, Shape, Target, Targets, Word};
 
 /// Returns the faults that implement an action. `clients` holds the clients of each group, if the fault names any.
 ///
 /// # Panics
 /// If the action is not fully resolved, or is an operator's request.
-pub(super) fn faults(action: &Action, clients: &[Vec<ClientId>]) -> Planned {
+pub(crate) fn faults(action: &Action, clients: &[Vec<ClientId>]) -> Planned {
     // Inject an upgrade as a process kill. Unlike a power loss, a kill keeps unsynced writes.
     let kind = if action.kind == Kind::Upgrade { Kind::Kill } else { action.kind };
     let row =
@@ -42,25 +39,6 @@ pub(super) fn faults(action: &Action, clients: &[Vec<ClientId>]) -> Planned {
         faults.push((Fault::ClientPause(ClientPause::new(*client)), None));
     }
     faults
-}
-
-impl Fired {
-    /// [`Fired::what`] for a person: each fault of its action is described with rounded numbers.
-    ///
-    /// # Panics
-    /// If the action has an open choice. None has in the report of a run.
-    pub fn description(&self) -> String {
-        self.description_with(&NodeNames::default())
-    }
-
-    /// Like [`description`](Self::description), for a run whose nodes have these names.
-    pub fn description_with(&self, names: &NodeNames) -> String {
-        let is_injected = |action: &&Action| action.kind.row().is_some();
-        let faults = self.action.iter().filter(is_injected).flat_map(|action| faults(action, &[]));
-        faults.fold(self.what.clone(), |text, (fault, _)| {
-            text.replacen(&names.reword(&fault.to_string()), &names.reword(&describe_fault(&fault)), 1)
-        })
-    }
 }
 
 fn addresses(targets: &[Target], clients: &[ClientId]) -> Vec<Address> {

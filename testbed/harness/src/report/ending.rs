@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use timeline::{Blame, FindingKind, NodeNames, Sentence};
 
 use super::limit::Unfinished;
-use super::{Account, Explanation, Fact, Finding, Subjects, Verdict};
+use super::{Account, Explanation, Fact, FailedAssertion, Finding, Subjects, Verdict};
 
 /// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,6 +68,14 @@ impl Violation {
         });
         account.facts.extend(added.iter().map(|line| line.as_str().into()));
         account
+    }
+
+    /// The panic that it reports, if any.
+    pub fn assertion(&self) -> Option<&FailedAssertion> {
+        self.account
+            .facts
+            .iter()
+            .find_map(|fact| if let Fact::Assertion(it) = fact { Some(it) } else { None })
     }
 
     fn edit(&mut self, change: impl FnOnce(&mut Account)) {

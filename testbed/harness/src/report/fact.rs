@@ -23,6 +23,18 @@ pub enum Fact {
     Fault(FaultEffect),
     /// These operations show that a history is wrong.
     Window(OperationWindow),
+    /// Code under test panicked.
+    Assertion(FailedAssertion),
+}
+
+/// The identity of a panic.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct FailedAssertion {
+    /// The file and the line.
+    pub place: String,
+    /// The first line of its message, with `#` for each number.
+    pub words: String,
 }
 
 /// The operations around a failing one, a line each.
@@ -83,6 +95,8 @@ impl Fact {
             Self::Output(excerpt) => excerpt.lines(),
             Self::Fault(effect) => headed(effect.statement.clone(), effect.details.clone()),
             Self::Window(window) => window.operations.clone(),
+            // The statement has its place and its whole message.
+            Self::Assertion(_) => Vec::new(),
         }
     }
 
@@ -160,5 +174,5 @@ macro_rules! facts_from {
 facts_from! {
     &str => Line, String => Line, Sentence => Line,
     LostWrite => LostWrite, ProgramExit => Exit, OutputExcerpt => Output, FaultEffect => Fault,
-    OperationWindow => Window
+    OperationWindow => Window, FailedAssertion => Assertion
 }

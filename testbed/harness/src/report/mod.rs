@@ -27,12 +27,13 @@ use serde::{Deserialize, Serialize};
 use sim::code::{BusyLoop, CodePlace};
 use sim::{Digest, WorldStats};
 pub use timeline::FindingKind;
+use timeline::{Sentence, sentence};
 
 pub use self::account::{Account, Explanation};
 pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
 pub use self::ending::{Ending, Violation};
-pub use self::fact::{Fact, FaultEffect, OperationWindow, OutputExcerpt, ProgramExit};
+pub use self::fact::{Fact, FailedAssertion, FaultEffect, OperationWindow, OutputExcerpt, ProgramExit};
 pub use self::faults::{FaultLog, FiredFault, SituationCount};
 use self::limit::Unfinished;
 pub use self::lost_write::{LostWrite, SyncState, Undone};
@@ -126,7 +127,7 @@ pub struct Fired {
 }
 
 /// The value of `because` that marks an entry as a program's situation.
-const SITUATION: &str = "situation";
+pub(crate) const SITUATION: &str = "situation";
 
 impl Fired {
     /// An entry for a situation that a program reached `times` times, first at `at`. It is listed with the fired
@@ -134,12 +135,6 @@ impl Fired {
     pub fn situation(name: &str, at: Time, times: u64) -> Self {
         let (because, what) = (SITUATION.to_owned(), format!("{times} times"));
         Self { at, name: name.to_owned(), because, what, action: None, cause: None }
-    }
-
-    /// How often the situation was reached, or `None` if this entry is a fault.
-    pub fn situation_times(&self) -> Option<u64> {
-        let times = self.what.strip_suffix(" times").filter(|_| self.because == SITUATION)?;
-        times.parse().ok()
     }
 }
 
@@ -168,32 +163,36 @@ pub struct Extent {
     pub reboots: u64,
 }
 
+impl Extent {
+    /// The extent in words.
+    pub fn sentence(&self) -> Sentence {
+        let Self { limits, withheld, damaged, reboots } = self;
+        let nodes = Sentence::join(damaged, " ");
+        let mut text = match (limits, damaged.is_empty()) {
+            (Limits::Survivable, true) => "within what the protocol promises to survive".into(),
+            (Limits::Survivable, false) => sentence!(
+                "within what the protocol promises to survive: the disks of {nodes} were damaged, they do not come back",
+                nodes
+            ),
+            (Limits::Any, true) => "anything goes, and nothing went beyond what is survivable".into(),
+            (Limits::Any, false) => sentence!(
+                "beyond what the protocol promises to survive: the disks of {nodes} were damaged and they go on",
+                nodes
+            ),
+        };
+        if *withheld > 0 {
+            text.push(format!("; withheld {withheld} times: one more would have been too many"));
+        }
+        if *reboots > 0 {
+            text.push(format!("; {reboots} reboots of nodes whose disk had failed them"));
+        }
+        text
+    }
+}
+
 impl fmt::Display for Extent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let nodes: Vec<_> = self.damaged.iter().map(NodeId::to_string).collect();
-        match (self.limits, nodes.is_empty()) {
-            (Limits::Survivable, true) => f.write_str("within what the protocol promises to survive")?,
-            (Limits::Survivable, false) => write!(
-                f,
-                "within what the protocol promises to survive: the disks of {} were damaged, they do not come back",
-                nodes.join(" ")
-            )?,
-            (Limits::Any, true) => {
-                f.write_str("anything goes, and nothing went beyond what is survivable")?
-            }
-            (Limits::Any, false) => write!(
-                f,
-                "beyond what the protocol promises to survive: the disks of {} were damaged and they go on",
-                nodes.join(" ")
-            )?,
-        }
-        if self.withheld > 0 {
-            write!(f, "; withheld {} times: one more would have been too many", self.withheld)?;
-        }
-        if self.reboots > 0 {
-            write!(f, "; {} reboots of nodes whose disk had failed them", self.reboots)?;
-        }
-        Ok(())
+        self.sentence().fmt(f)
     }
 }
 
@@ -404,16 +403,14 @@ situations! {
 }
 
 impl Report {
-    /// How often this run reached each of the [`SITUATIONS`], and each situation that its programs define.
-    pub fn counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
-        let own =
-            self.fired.iter().filter_map(|fired| Some((lasting(&fired.name), fired.situation_times()?)));
-        SITUATIONS.iter().filter_map(|situation| Some((situation.name, (situation.count)(self)?))).chain(own)
+    /// How often this run reached each of the [`SITUATIONS`].
+    pub(crate) fn built_in_counts(&self) -> impl Iterator<Item = (&'static str, u64)> {
+        SITUATIONS.iter().filter_map(|situation| Some((situation.name, (situation.count)(self)?)))
     }
 
     /// The fired faults, without the situations.
     pub fn faults(&self) -> impl Iterator<Item = &Fired> {
-        self.fired.iter().filter(|fired| fired.situation_times().is_none())
+        self.fired.iter().filter(|fired| fired.because != SITUATION)
     }
 }
 

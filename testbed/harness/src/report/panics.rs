@@ -8,7 +8,7 @@ use std::sync::Once;
 use contract::{Address, Time};
 use timeline::{Sentence, sentence};
 
-use crate::report::{Finding, Violation};
+use crate::report::{FailedAssertion, Finding, Violation};
 
 thread_local! {
     static CATCHING: Cell<bool> = const { Cell::new(false) };
@@ -49,6 +49,7 @@ impl Caught {
         );
         let mut violation = Violation::stating(CHECK, statement);
         violation.signature = self.signature();
+        violation.add(FailedAssertion { place: place.clone(), words: self.words() });
         violation
     }
 
@@ -56,6 +57,10 @@ impl Caught {
     /// masked because they vary between runs.
     pub fn signature(&self) -> String {
         let file = self.place.rsplit_once(':').map_or(self.place.as_str(), |(file, _)| file);
+        format!("{CHECK}/{file}: {}", self.words())
+    }
+
+    fn words(&self) -> String {
         let mut words = String::new();
         for c in self.message.lines().next().unwrap_or_default().chars() {
             let c = if c.is_ascii_digit() { '#' } else { c };
@@ -63,7 +68,7 @@ impl Caught {
                 words.push(c);
             }
         }
-        format!("{CHECK}/{file}: {words}")
+        words
     }
 }
 
@@ -76,6 +81,7 @@ pub fn portable_path(path: &str) -> &str {
 }
 
 /// The message in a [signature](Caught::signature), if it is that of a panic.
+#[deprecated(note = "use `Violation::assertion`")]
 pub fn message_of(signature: &str) -> Option<&str> {
     Some(signature.strip_prefix(CHECK)?.strip_prefix('/')?.split_once(": ")?.1)
 }

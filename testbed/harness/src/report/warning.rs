@@ -4,6 +4,7 @@ use std::fmt;
 
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
+use timeline::{Sentence, sentence};
 
 /// A fact that weakens a pass.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -26,18 +27,25 @@ pub enum RunWarning {
     ExitedContainer(String),
 }
 
+impl RunWarning {
+    /// The warning in words.
+    pub fn sentence(&self) -> Sentence {
+        match self {
+            Self::SilentNode(node) => sentence!("{node} never answered a client", node),
+            Self::IdleFault(name) => sentence!("the fault `{name}` never fired"),
+            Self::ExitedContainer(name) => {
+                sentence!("{name} exited with status 0; `exits = false` makes that a finding")
+            }
+            Self::NoReads => "the workload has no reads, so a lost write cannot show".into(),
+            Self::RunWithoutFaults => "no fault struck during the test".into(),
+            Self::NoStall => "no thread stalled, because none came to a place for stalls".into(),
+            Self::NoChecks => "only exits were checked; add a [test], a client or assertions".into(),
+        }
+    }
+}
+
 impl fmt::Display for RunWarning {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::SilentNode(node) => write!(f, "{node} never answered a client"),
-            Self::IdleFault(name) => write!(f, "the fault `{name}` never fired"),
-            Self::ExitedContainer(name) => {
-                write!(f, "{name} exited with status 0; `exits = false` makes that a finding")
-            }
-            Self::NoReads => f.write_str("the workload has no reads, so a lost write cannot show"),
-            Self::RunWithoutFaults => f.write_str("no fault struck during the test"),
-            Self::NoStall => f.write_str("no thread stalled, because none came to a place for stalls"),
-            Self::NoChecks => f.write_str("only exits were checked; add a [test], a client or assertions"),
-        }
+        self.sentence().fmt(f)
     }
 }

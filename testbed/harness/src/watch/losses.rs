@@ -35,14 +35,16 @@ struct JournalSummary<R: Replica> {
 
 impl<R: Replica> JournalSummary<R> {
     /// Describes the part that a replica lacks after recovering from these records.
-    fn missing(&self, view: &View, recovered: &[R::Record]) -> Option<String> {
+    fn missing(&self, view: &View, recovered: &[R::Record]) -> Option<Sentence> {
         let (first, last) = (view.last.index.next(), self.upto);
         let entries = (first <= last).then(|| match first == last {
-            true => format!("entry {last}"),
-            false => format!("entries {first} to {last}"),
+            true => sentence!("entry {last}"),
+            false => sentence!("entries {first} to {last}"),
         });
         let state = self.state.as_deref().filter(|state| !recovered.contains(state));
-        entries.or_else(|| Some(format!("the record `{}`", R::describe(state?))))
+        entries.or_else(|| {
+            Some(sentence!("the record `{record}`", record = Sentence::content(R::describe(state?))))
+        })
     }
 }
 
@@ -115,7 +117,7 @@ impl<R: Replica> LostWriteDetector<R> {
                 true => "its journal still has that write, but the replica started without it",
                 false => "its journal had reported that write as durable",
             };
-            return Some(sentence!("{node} lost {what} in the crash at {at}: {why}", node, at));
+            return Some(sentence!("{node} lost {what} in the crash at {at}: {why}", node, what, at));
         }
         pending.iter().rev().find_map(|write| {
             let ((to, message), what) = (write.early.as_deref()?, write.written.missing(view, recovered)?);
@@ -124,6 +126,8 @@ impl<R: Replica> LostWriteDetector<R> {
                 node,
                 at,
                 to,
+                what,
+                message = Sentence::content(message),
             ))
         })
     }

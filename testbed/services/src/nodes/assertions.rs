@@ -8,7 +8,7 @@ use std::rc::Rc;
 use contract::Address;
 use serde::Deserialize;
 use serde_json::Value;
-use timeline::sentence;
+use timeline::{Sentence, sentence};
 
 use super::lifecycle::Lifecycle;
 use super::output::OutputLog;
@@ -169,7 +169,7 @@ impl Assertions {
         self.evaluate(&name, kind, assertion.condition);
         if kind.is_violated_by(assertion.condition) {
             let how = if kind == PropertyKind::Unreachable { "was reached" } else { "is false" };
-            let message = sentence!("`{name}` {how} on {machine}", machine);
+            let message = sentence!("`{name}` {how} on {machine}", name = Sentence::quote(&name), machine);
             let mut violation =
                 Violation::stating("property", message).with_shape(name).with_machine(Some(machine));
             violation.add_all(assertion.evidence());

@@ -8,6 +8,7 @@ use futures::FutureExt;
 use process::{Command, Exit};
 use program::spawn;
 use program::time::timeout;
+use timeline::{Sentence, sentence};
 
 use super::Session;
 use super::history::HistoryWriter;
@@ -111,7 +112,7 @@ impl Session<'_> {
             return self.judge(step, &running.process, exit).await;
         }
         let message = format!("`{}` did not end within `test.timeout`, {} s", step.text, limit.as_secs_f64());
-        let violation = self.violation(step, &running.process, message, Some("timeout"));
+        let violation = self.violation(step, &running.process, message.into(), Some("timeout"));
         let deployment = &self.suite.deployment;
         if deployment.lifecycle.phase() == Phase::StartUp {
             deployment.control.end(deployment.control.undecided(violation));
@@ -157,8 +158,10 @@ impl Session<'_> {
             return;
         }
         let error = process.excerpt.borrow().errors().find_map(|line| Some((line.to_owned(), gist(line)?)));
-        let reason = error.as_ref().map_or(String::new(), |(line, _)| format!(": {line}"));
-        let message = format!("`{}` {exit}{reason}", step.text);
+        let mut message = sentence!("`{command}` {exit}", command = step.text.as_str());
+        if let Some((line, _)) = &error {
+            message.push(sentence!(": {line}", line = Sentence::quote(line)));
+        }
         let violation = self.violation(step, process, message, error.as_ref().map(|(_, gist)| gist.as_str()));
         deployment.control.fail(step.node.into(), violation);
         pending().await
@@ -168,11 +171,11 @@ impl Session<'_> {
         &self,
         step: &Step,
         process: &GuestProcess,
-        message: String,
+        message: Sentence,
         cause: Option<&str>,
     ) -> Violation {
         let shape = cause.map_or_else(|| step.name.clone(), |cause| format!("{}/{cause}", step.name));
-        let mut violation = Violation::new("test", message).with_shape(shape);
+        let mut violation = Violation::stating("test", message).with_shape(shape);
         process.excerpt.borrow().add_to(&mut violation, "the command");
         // A request that fails has its cause in a server.
         self.suite.deployment.output.add_last_errors(Some(step.node), &mut violation);

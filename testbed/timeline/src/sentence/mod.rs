@@ -50,6 +50,13 @@ impl Sentence {
         Self(vec![Part::Value(value.clone())])
     }
 
+    /// The content of a replica's message or record. People see the workload's values in it without their padding.
+    pub fn content(content: impl fmt::Display) -> Self {
+        let content = content.to_string();
+        let plain = without_padding(&content);
+        Self::restated(content, plain)
+    }
+
     /// A statement whose `exact` words are fixed by traces or files. People read `plain` instead.
     ///
     /// The exact words know only the numbers of nodes. So [`exact`](Self::exact) also uses `plain` if that mentions a

@@ -5,7 +5,7 @@ use serde::Serialize;
 /// The most lines in a table. A longer table is unreadable, and takes space from the timeline.
 const ROWS_MAX: usize = 1000;
 
-/// A verdict with its details. A page shows one chapter at a time.
+/// A verdict with its details. A page shows one chapter at a time, with its texts as they are.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct Chapter {

@@ -21,7 +21,6 @@ use timeline::Timeline;
 
 pub use self::chapter::{Chapter, Curve, Mark, Plot, Section, Series, Tone};
 use self::columns::TimelineColumns;
-use crate::wording::{headline, plain};
 
 /// A page stays below this size, in bytes.
 pub const BYTES_MAX: usize = 8_000_000;
@@ -54,23 +53,10 @@ pub struct Packed {
 }
 
 impl Chapter {
-    /// The chapter with its verdict, reason and evidence as a person reads them.
-    pub fn reworded(&self) -> Self {
-        // The reason and the evidence name the same times, so they need the same precision.
-        let lines = Vec::from_iter([&self.reason].into_iter().chain(&self.evidence).map(String::as_str));
-        let text = plain(&lines.join("\n"));
-        let mut reworded = text.split('\n');
-        let mut texts = lines
-            .iter()
-            .map(|line| Vec::from_iter(reworded.by_ref().take(line.split('\n').count())).join("\n"));
-        let reason = texts.next().unwrap_or_default();
-        Self { verdict: headline(&self.verdict), reason, evidence: texts.collect(), ..self.clone() }
-    }
-
     /// Packs the chapter for a page whose size limit is shared by `chapters` chapters. A timeline that does not fit is
     /// narrowed to a window around its failure.
     pub fn pack(&self, timeline: Option<Timeline>, chapters: usize) -> Packed {
-        let head = pack(&self.reworded());
+        let head = pack(self);
         let share = (BYTES_MAX - STYLE.len() - SCRIPT.len() - FRAME_BYTES) / chapters.max(1);
         let room = share.saturating_sub(head.len() + CHAPTER_FRAME_BYTES);
         Packed { head, timeline: timeline.and_then(|timeline| fit(timeline, room)).unwrap_or_default() }

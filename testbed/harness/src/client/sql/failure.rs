@@ -30,7 +30,7 @@ impl SqlFailure {
             _ => {
                 let message = format!("a statement of the workload failed with {error}");
                 let mut violation = Violation::new("sql-error", message).with_shape(code);
-                violation.evidence.push(statement.to_owned());
+                violation.add(statement);
                 violation.subjects.output.push(error.to_string());
                 Self::Violation(violation)
             }

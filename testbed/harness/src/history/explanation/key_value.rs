@@ -31,7 +31,7 @@ pub(super) fn restate(found: &checker::Violation, history: &History<Op, Ret>) ->
     let calls = calls(history);
     let call = |id: &OpId| calls.get(usize::try_from(id.0).ok()?);
     let reader = call(&found.failing)?;
-    let statement = statement(&found.reason.kind, reader, found.reason.named.first().and_then(call))?;
+    let statement = statement(found, reader, found.reason.named.first().and_then(call))?;
     let shown = window(found, &calls, reader);
     let more = shown.len().saturating_sub(WINDOW_MAX);
     let first = BTreeSet::from_iter(shown.iter().take(WINDOW_MAX));
@@ -60,11 +60,16 @@ fn calls(history: &History<Op, Ret>) -> Vec<Call<'_>> {
     calls
 }
 
-fn statement(kind: &str, reader: &Call<'_>, named: Option<&Call<'_>>) -> Option<Sentence> {
+fn statement(found: &checker::Violation, reader: &Call<'_>, named: Option<&Call<'_>>) -> Option<Sentence> {
+    let kind = found.reason.kind.as_str();
     let (at, ret) = reader.answer()?;
     let read = sentence!("{by} returned {ret} at {at}", by = reader.by_client(), ret = brief(ret), at);
     if kind == "no-order" && named.is_none() {
-        return Some(sentence!("no order of the operations explains that {read}", read));
+        let keys = match &found.keys[..] {
+            [key] => key.clone(),
+            keys => format!("{} keys", keys.len()),
+        };
+        return Some(sentence!("no order of the operations on {keys} explains that {read}", read));
     }
     // A scan sees many keys. The named operation tells which one is wrong.
     let key = key_of(reader.op).or_else(|| key_of(named?.op))?;

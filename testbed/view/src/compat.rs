@@ -1,25 +1,25 @@
-//! Rewords the exact texts of verdicts and evidence for people.
-//!
-//! Those texts are part of traces, replays and JSON, so they cannot change at their source. A text that no rule knows
-//! stays as it is.
+//! Released functions that edit finished text. Nothing in Seedbed calls them, because they cannot tell its own words
+//! from a program's.
+
+#![expect(deprecated, reason = "these functions call each other")]
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use timeline::{expectation_of, headline_of};
+use timeline::failure_headline;
+
+use crate::page::Chapter;
 
 /// A verdict as a statement: `Violation of linearizable` becomes `Not linearizable`.
+#[deprecated(note = "use `Verdict::headline` or `timeline::failure_headline`")]
 pub fn headline(verdict: &str) -> String {
-    let Some(check) = verdict.strip_prefix("Violation of ") else { return plain(verdict) };
-    if let Some(name) = expectation_of(check) {
-        return format!("Expectation not met: {name}");
-    }
-    headline_of(check).unwrap_or(verdict).to_owned()
+    verdict.strip_prefix("Violation of ").map_or_else(|| plain(verdict), failure_headline)
 }
 
 /// Rounds the times in a text, and drops the padding of the workloads' values.
 ///
 /// Times get milliseconds, or as many digits as it takes to tell all of them apart. So pass lines that belong together
 /// as one text.
+#[deprecated(note = "write a `timeline::Sentence`, and use `Sentence::for_people`")]
 pub fn plain(text: &str) -> String {
     let lines = Vec::from_iter(text.split('\n').map(|line| without_elided_padding(&rephrased(line))));
     // The odd parts of a line are quoted values.
@@ -40,6 +40,22 @@ pub fn plain(text: &str) -> String {
     };
     let line = |line: &String| Vec::from_iter(line.split('"').enumerate().map(part)).join("\"");
     Vec::from_iter(lines.iter().map(line)).join("\n")
+}
+
+impl Chapter {
+    /// The chapter with its verdict, reason and evidence as a person reads them.
+    #[deprecated(note = "fill the chapter from `Account::for_people` and `Verdict::headline`")]
+    pub fn reworded(&self) -> Self {
+        // The reason and the evidence name the same times, so they need the same precision.
+        let lines = Vec::from_iter([&self.reason].into_iter().chain(&self.evidence).map(String::as_str));
+        let text = plain(&lines.join("\n"));
+        let mut reworded = text.split('\n');
+        let mut texts = lines
+            .iter()
+            .map(|line| Vec::from_iter(reworded.by_ref().take(line.split('\n').count())).join("\n"));
+        let reason = texts.next().unwrap_or_default();
+        Self { verdict: headline(&self.verdict), reason, evidence: texts.collect(), ..self.clone() }
+    }
 }
 
 fn rephrased(line: &str) -> String {
