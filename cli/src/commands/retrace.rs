@@ -27,10 +27,11 @@ pub(super) fn replay(
     out: OutputStream,
     term: &Terminal,
 ) -> Result<(Exit, Value), Problem> {
-    let followed = load_explorer(file, trace)?.follow(&trace.actions);
+    let explorer = load_explorer(file, trace)?;
+    let followed = explorer.follow(&trace.actions);
     let whole = followed.steps.len() == trace.actions.len();
     let same = whole && matches!(&followed.ending, Ending::Broken { law, .. } if *law == trace.law);
-    let steps = numbered(&followed.steps);
+    let steps = numbered(&*explorer, &trace.actions);
     if let Some(path) = &args.trace {
         let lines = (1..).zip(&followed.steps).map(|(number, step)| format!("{number:>4}  {step}\n"));
         fs::write(path, String::from_iter(lines)).map_err(|error| Problem::Write(path.clone(), error))?;

@@ -69,6 +69,7 @@ mod clients;
 mod invariants;
 mod memo;
 mod model;
+mod narration;
 mod network;
 mod node;
 mod reduction;
@@ -102,6 +103,10 @@ pub trait Explored {
     fn timeline(&self, _actions: &[String]) -> Timeline {
         Timeline::default()
     }
+    /// Executes actions and describes each for people. The default gives the [steps](Step) as they are.
+    fn narrate(&self, actions: &[String]) -> Vec<String> {
+        self.follow(actions).steps.iter().map(Step::to_string).collect()
+    }
     /// Serves stateright's Explorer at an address, for ever.
     fn serve(self: Box<Self>, addresses: &[SocketAddr]);
 }
@@ -120,6 +125,10 @@ impl<R: Replica> Explored for ProtocolExplorer<R> {
 
     fn timeline(&self, actions: &[String]) -> Timeline {
         stage::timeline(&self.0, &self.1, actions)
+    }
+
+    fn narrate(&self, actions: &[String]) -> Vec<String> {
+        narration::narrate(&self.0, actions)
     }
 
     fn serve(self: Box<Self>, addresses: &[SocketAddr]) {

@@ -75,7 +75,10 @@ fn ending(
         let lines = wrapped("", &format!("{}: {}", found.law, found.message));
         let mut text =
             lines.replacen(&*found.law, &term.paint(out, Style::Red, &found.law).to_string(), 1) + "\n";
-        text += &numbered(&found.steps);
+        let explorer =
+            testbed::registry::explore(exploration).expect("the search has used the same exploration");
+        let actions = Vec::from_iter(found.steps.iter().map(|step| step.action.clone()));
+        text += &numbered(&*explorer, &actions);
         if let Some(saved) = saved {
             let again = replay_line(saved, false);
             text += &format!("{} {again}\n", term.paint(out, Style::Bold, "reproduce: "));
