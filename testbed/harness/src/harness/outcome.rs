@@ -94,7 +94,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             seen: last.seen,
             operations: last.operations,
             latency: Latency::of(records),
-            availability: records.availability(simulated),
+            availability: records.outages.availability(simulated),
             storage: last.storage,
             transactions: spec.transactions.is_some().then_some(records.counts),
             fired: faults.entries(&names),

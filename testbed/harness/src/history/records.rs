@@ -2,11 +2,9 @@
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
-use std::fmt;
 use std::panic::AssertUnwindSafe;
 use std::rc::Rc;
 
-use checker::isolation::{self, Transaction, lists, registers};
 use contract::kv::{Op, Ret};
 use contract::{Bytes, ClientId, GroupId, History, OpId, Outcome, Time};
 use hdrhistogram::Histogram;
@@ -16,12 +14,15 @@ use timeline::Recorder;
 use super::calls::CallHistory;
 use super::leases::OpenLease;
 use super::live_keys::LiveKeys;
+use super::outages::OutageClock;
 use super::restarts::Restarts;
+use super::transactions::OpenTransactions;
+pub use super::transactions::{TransactionActions, TransactionHistory};
 use super::written::Written;
 use crate::history::lock_holders::LockHolders;
 use crate::history::progress::OperationProgress;
 use crate::measure::TimingLog;
-use crate::measure::counts::{Availability, CompareAndSetCounts, Operations, TransactionCounts};
+use crate::measure::counts::{CompareAndSetCounts, Operations, TransactionCounts};
 use crate::observe;
 use crate::report::{AnswerTally, Finding, Latency, Violation};
 
@@ -37,8 +38,7 @@ pub struct Records {
     pub(super) leases: Vec<OpenLease>,
     /// Transactions that have ended.
     pub(crate) transactions: TransactionHistory,
-    /// The start time and the possible writes of each open transaction.
-    open: BTreeMap<ClientId, (Time, TransactionActions)>,
+    pub(super) open_transactions: OpenTransactions,
     /// Microseconds from invocation to return of operations that were answered.
     pub latency: Histogram<u64>,
     /// The times of each operation, for the measures of any window.
@@ -65,11 +65,7 @@ pub struct Records {
     writes_by_group: Vec<u64>,
     /// The time at which the faults end.
     pub quiet_from: Time,
-    /// Operations in flight.
-    pub(crate) in_flight: u64,
-    /// The start of the current wait in which no client got an answer.
-    waiting_since: Time,
-    waited: Availability,
+    pub(crate) outages: OutageClock,
     /// Which arrivals became operations, in order of invocation.
     pub invoked: Vec<(ClientId, u64)>,
     /// Each client's operations by sequence number, from 1.
@@ -101,59 +97,6 @@ pub struct Records {
     recorder: Option<AssertUnwindSafe<SendWrapper<Recorder>>>,
 }
 
-/// The actions of a transaction, as its client saw them.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub enum TransactionActions {
-    /// Actions on lists.
-    Lists(Vec<lists::Action>),
-    /// Actions on registers.
-    Registers(Vec<registers::Action>),
-    /// Actions that no isolation checker examines.
-    Other,
-}
-
-impl TransactionActions {
-    /// The kind of a transaction with these possible writes.
-    fn kind(&self) -> &'static str {
-        match self {
-            Self::Lists(writes) if !writes.is_empty() => "transaction that appends",
-            Self::Registers(writes) if !writes.is_empty() => "transaction that writes",
-            Self::Lists(_) | Self::Registers(_) => "read-only transaction",
-            Self::Other => "transaction",
-        }
-    }
-}
-
-impl fmt::Display for TransactionActions {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let of_list = |action: &lists::Action| match action {
-            lists::Action::Append { key, value } => format!("append {value} to key {key}"),
-            lists::Action::Read { key, values } => format!("read key {key} = {values:?}"),
-        };
-        let of_register = |action: &registers::Action| match action {
-            registers::Action::Write { key, value } => format!("write {value} to key {key}"),
-            registers::Action::Read { key, value: Some(value) } => format!("read key {key} = {value}"),
-            registers::Action::Read { key, value: None } => format!("read key {key} = nothing"),
-        };
-        let actions: Vec<String> = match self {
-            Self::Lists(actions) => actions.iter().map(of_list).collect(),
-            Self::Registers(actions) => actions.iter().map(of_register).collect(),
-            Self::Other => return f.write_str("committed"),
-        };
-        f.write_str(&actions.join(", "))
-    }
-}
-
-/// The input of the isolation checker, in the order in which transactions began.
-#[derive(Debug, Default, PartialEq, Eq)]
-pub struct TransactionHistory {
-    /// Over lists.
-    pub lists: Vec<Transaction<lists::Action>>,
-    /// Over registers.
-    pub registers: Vec<Transaction<registers::Action>>,
-}
-
 impl Records {
     /// Creates empty records.
     pub fn new(quiet_from: Time) -> Self {
@@ -166,7 +109,7 @@ impl Records {
             calls: CallHistory::default(),
             leases: Vec::new(),
             transactions: TransactionHistory::default(),
-            open: BTreeMap::new(),
+            open_transactions: OpenTransactions::new(),
             latency: Histogram::new(3).expect("a histogram should support three significant digits"),
             timings: TimingLog::default(),
             answered: 0,
@@ -180,9 +123,7 @@ impl Records {
             writes_in_flight: 0,
             writes_by_group: Vec::new(),
             quiet_from,
-            in_flight: 0,
-            waiting_since: Time::ZERO,
-            waited: Availability::default(),
+            outages: OutageClock::default(),
             invoked: Vec::new(),
             by_client: Vec::new(),
             audit_finished: None,
@@ -215,10 +156,7 @@ impl Records {
     /// Counts the start of an operation or a transaction.
     pub fn count_invocation(&mut self, now: Time, client: ClientId, arrival: u64) {
         self.invoked.push((client, arrival));
-        if self.in_flight == 0 {
-            self.waiting_since = now;
-        }
-        self.in_flight += 1;
+        self.outages.invoke(now);
     }
 
     /// Records when a client's next operation or transaction was due. Its response time counts from then. Without this
@@ -269,44 +207,6 @@ impl Records {
         }
     }
 
-    /// Records the start of a transaction, with its possible writes.
-    pub fn begin_transaction(
-        &mut self,
-        now: Time,
-        client: ClientId,
-        arrival: u64,
-        possible_writes: TransactionActions,
-    ) {
-        self.count_invocation(now, client, arrival);
-        self.progress.iter_mut().for_each(|progress| progress.invoked(client, possible_writes.kind()));
-        self.recorder().with(|timeline| timeline.invoke(now, client, Rc::new("transaction")));
-        let before = self.open.insert(client, (now, possible_writes));
-        assert!(before.is_none(), "{client} already has an open transaction");
-    }
-
-    /// Records the outcome of a client's open transaction.
-    pub fn end_transaction(
-        &mut self,
-        now: Time,
-        client: ClientId,
-        outcome: isolation::Outcome,
-        actions: TransactionActions,
-    ) {
-        let (began, _) = self.open.remove(&client).expect("the client should have an open transaction");
-        self.counts.committed += u64::from(outcome == isolation::Outcome::Committed);
-        self.counts.aborted += u64::from(outcome == isolation::Outcome::Aborted);
-        let ended = match outcome {
-            isolation::Outcome::Committed => Outcome::Ok(&actions),
-            isolation::Outcome::Aborted => Outcome::Fail,
-            isolation::Outcome::Unknown => Outcome::Unknown,
-        };
-        self.count_outcome(now, client, began, &ended);
-        observe::complete(&self.recorder(), now, client, &ended, |actions| {
-            Rc::new(TransactionActions::clone(actions))
-        });
-        self.transactions.add(client, (began, now), outcome, actions);
-    }
-
     fn answered(&mut self, now: Time, since: Time) {
         self.answered += 1;
         self.answered_in_quiet += u64::from(since >= self.quiet_from);
@@ -317,37 +217,15 @@ impl Records {
 
     fn count_unknown(&mut self) {
         self.unknown += 1;
-        self.in_flight -= 1;
+        self.outages.give_up();
     }
 
     /// Records that a client learnt a definite outcome.
     fn count_response(&mut self, now: Time) {
-        if let Some(since) = self.outage_since(now) {
+        if let Some(since) = self.outages.since(now) {
             self.timings.add_outage(since, now);
         }
-        self.in_flight -= 1;
-        self.waited = self.waited_until(now);
-        self.waiting_since = now;
-    }
-
-    /// The start of the present outage, if there is one.
-    pub(crate) fn outage_since(&self, now: Time) -> Option<Time> {
-        (self.in_flight > 0 && now.since(self.waiting_since) > Availability::OUTAGE_MIN)
-            .then_some(self.waiting_since)
-    }
-
-    /// The outages up to now.
-    pub(crate) fn availability(&self, now: Time) -> Availability {
-        if self.in_flight == 0 { self.waited } else { self.waited_until(now) }
-    }
-
-    fn waited_until(&self, now: Time) -> Availability {
-        let Availability { longest, total } = self.waited;
-        let waits = now.since(self.waiting_since);
-        if waits <= Availability::OUTAGE_MIN {
-            return self.waited;
-        }
-        Availability { longest: longest.max(waits), total: total + waits }
+        self.outages.respond(now);
     }
 
     /// A client's operation by its number, from 1.
@@ -402,45 +280,6 @@ impl Records {
             self.audit_finished.take_if(|is_finished| !*is_finished);
         }
     }
-
-    /// Records open transactions as unknown at the end of the run, since others may have read their writes.
-    pub(crate) fn close(&mut self) {
-        for (client, (began, possible_writes)) in std::mem::take(&mut self.open) {
-            self.transactions.add(client, (began, began), isolation::Outcome::Unknown, possible_writes);
-        }
-        self.transactions.lists.sort_by_key(|transaction| transaction.invoked);
-        self.transactions.registers.sort_by_key(|transaction| transaction.invoked);
-    }
-}
-
-impl TransactionHistory {
-    fn add(
-        &mut self,
-        client: ClientId,
-        times: (Time, Time),
-        outcome: isolation::Outcome,
-        actions: TransactionActions,
-    ) {
-        match actions {
-            TransactionActions::Lists(actions) => {
-                self.lists.push(transaction(client, times, outcome, actions))
-            }
-            TransactionActions::Registers(actions) => {
-                self.registers.push(transaction(client, times, outcome, actions))
-            }
-            TransactionActions::Other => {}
-        }
-    }
-}
-
-fn transaction<A>(
-    client: ClientId,
-    (invoked, returned): (Time, Time),
-    outcome: isolation::Outcome,
-    actions: Vec<A>,
-) -> Transaction<A> {
-    let returned = (outcome != isolation::Outcome::Unknown).then_some(returned.0);
-    Transaction { process: client.0.into(), invoked: invoked.0, returned, outcome, actions }
 }
 
 impl Latency {
@@ -456,7 +295,7 @@ impl Operations {
             invoked: records.invoked.len() as u64,
             answered: records.answered,
             unknown: records.unknown,
-            open: records.in_flight,
+            open: records.outages.in_flight(),
             answered_in_quiet: records.answered_in_quiet,
         }
     }

@@ -1,0 +1,54 @@
+//! Measures the times in which clients wait and none of them gets an answer.
+
+use contract::Time;
+
+use crate::measure::counts::Availability;
+
+/// The outages of a run so far.
+#[derive(Debug, Default)]
+pub(crate) struct OutageClock {
+    in_flight: u64,
+    /// The start of the current wait in which no client got an answer.
+    waiting_since: Time,
+    /// The outages before that.
+    waited: Availability,
+}
+
+impl OutageClock {
+    /// The number of open operations and transactions.
+    pub(super) fn in_flight(&self) -> u64 {
+        self.in_flight
+    }
+
+    pub(super) fn invoke(&mut self, now: Time) {
+        if self.in_flight == 0 {
+            self.waiting_since = now;
+        }
+        self.in_flight += 1;
+    }
+
+    /// A client stops waiting without an answer, which ends no outage.
+    pub(super) fn give_up(&mut self) {
+        self.in_flight -= 1;
+    }
+
+    /// A client learns a definite outcome.
+    pub(super) fn respond(&mut self, now: Time) {
+        self.waited = self.availability(now);
+        self.in_flight -= 1;
+        self.waiting_since = now;
+    }
+
+    /// The start of the present outage, if there is one.
+    pub(crate) fn since(&self, now: Time) -> Option<Time> {
+        (self.in_flight > 0 && now.since(self.waiting_since) > Availability::OUTAGE_MIN)
+            .then_some(self.waiting_since)
+    }
+
+    /// The outages up to now.
+    pub(crate) fn availability(&self, now: Time) -> Availability {
+        let Some(since) = self.since(now) else { return self.waited };
+        let waits = now.since(since);
+        Availability { longest: self.waited.longest.max(waits), total: self.waited.total + waits }
+    }
+}
