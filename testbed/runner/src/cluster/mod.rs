@@ -23,7 +23,7 @@ use run::stability::{self, Connectivity};
 use run::watch::{Seen, Step, StepEffect, Watch};
 use run::{Harness, Laggard, Recovery, Remains, RunContext, RunResult, RunSpec, System, SystemProfile};
 use sim::{Event, SimEnv, World};
-use timeline::{Sentence, sentence};
+use timeline::Sentence;
 
 use self::factory::{ServerFactory, WatchFactory, Watches};
 use self::tail::QuietTail;
@@ -65,7 +65,7 @@ struct ProtocolCluster<R: Replica> {
     /// Whether a finding names the message that broke an invariant. That costs a copy of every message.
     names_input: bool,
     /// That message and its sender.
-    input: Option<Sentence>,
+    input: Option<evidence::ForbiddenInput>,
     records: SharedRecords,
 }
 
@@ -81,7 +81,9 @@ impl<R: Replica> ProtocolCluster<R> {
         let had_no_finding = self.ending().is_none();
         server.on_packet(from, message.clone());
         if had_no_finding && self.ending().as_ref().is_some_and(is_about_input) {
-            self.input = Some(sentence!("; {from} sent it: {message}", from));
+            self.input = Some(evidence::ForbiddenInput::new::<R>(node, from, &message, |group| {
+                server.view(group)?.broken
+            }));
         }
     }
 
@@ -89,9 +91,7 @@ impl<R: Replica> ProtocolCluster<R> {
     fn ending_of(&self, watch: &Watch<R>) -> Option<Ending> {
         let mut violation = watch.violation()?;
         if let Some(input) = &self.input {
-            let mut statement = violation.account().statement;
-            statement.push(input);
-            violation.restate(statement);
+            input.complete(&mut violation);
         }
         Some(Ending::Violation(violation))
     }
@@ -268,8 +268,7 @@ impl<R: Replica> System for ProtocolCluster<R> {
     fn remains(&self, records: &Records) -> Remains {
         let mut remains = Remains::default();
         remains.order = self.watches.of(GroupId(0)).take_order(records);
-        remains.facts =
-            self.watches.all().iter().flat_map(|watch| watch.lost_writes()).map(Fact::from).collect();
+        remains.facts = self.watches.all().iter().flat_map(|watch| watch.losses()).map(Fact::from).collect();
         remains
     }
 }
@@ -445,7 +444,7 @@ fn run_once<R: Replica>(
     };
     let mut result = harness.run_system(cluster, exceeded)?;
     if let Some(violation) = result.ending.violation() {
-        result.add_evidence(evidence::of(violation, &watches, monitor.as_deref()));
+        result.add_facts(evidence::of(violation, &watches, monitor.as_deref()));
     }
     Ok(result)
 }
