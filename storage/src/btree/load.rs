@@ -227,7 +227,7 @@ impl<F: Fs> BTree<F> {
             let page =
                 Page::check_with(&bytes, no, self.0.options.bugs).map_err(|what| self.corrupt(no, what))?;
             if page.group() > self.0.state.borrow().group {
-                return Err(self.corrupt(no, "page is of a group that never was"));
+                return Err(self.corrupt(no, "the page belongs to a write that never committed"));
             }
             if self.0.state.borrow().pool.is_outdated(&page) {
                 return Err(self.corrupt(no, "page is older than its last write"));

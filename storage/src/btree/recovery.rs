@@ -162,7 +162,7 @@ async fn read_header<F: Fs>(data: &DataFile<F>) -> Result<(StoreHeader, Vec<Page
         }
         let page = Page::check(&bytes, no).map_err(|what| corrupt(no, what))?;
         if page.group() > meta.group() {
-            return Err(corrupt(no, "page is of a group that never was"));
+            return Err(corrupt(no, "the page belongs to a write that never committed"));
         }
         header.add(&page).map_err(|what| corrupt(no, what))?;
         pages.push(page);
