@@ -1,5 +1,7 @@
 //! `hunt`, `explain` and `budget`.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::fs;
 use std::process::Stdio;
 

@@ -1,5 +1,7 @@
 //! A sweep in a user's pipeline: settings, selection, JUnit, annotations, events and known runs.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::fs;
 
 use serde_json::{Value, json};

@@ -310,7 +310,7 @@ impl Trial {
         let mut text = format!("seed {seed} fails\n{}", reason(violation));
         let spec = match shrunk {
             None => spec,
-            Some(ShrunkRun { spec, report, violation, before, after, cut_short, .. }) => {
+            Some(ShrunkRun { spec, faults: log, violation, before, after, cut_short, .. }) => {
                 let faults = counted(after.faults, "fault");
                 text += &if scenario.has_clients() {
                     let operations = counted(after.operations, "operation");
@@ -325,8 +325,8 @@ impl Trial {
                     text += "  shrinking stopped early; a longer `shrink_for` may find a smaller run\n";
                 }
                 text += &reason(&violation);
-                for fired in report.faults() {
-                    let _ = writeln!(text, "  {fired}");
+                for fault in &log.faults {
+                    let _ = writeln!(text, "  {}", fault.entry(&spec.node_names()));
                 }
                 spec
             }

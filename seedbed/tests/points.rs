@@ -1,5 +1,7 @@
 //! Points in the code of programs: `seedbed::chance` and `seedbed::sometimes`.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::io;
 use std::time::Duration;
 

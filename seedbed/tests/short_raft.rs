@@ -1,5 +1,7 @@
 //! The template's Raft passes under all kinds of faults, and its planted bugs are found.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::sync::Once;
 
 use seedbed::contract::{Bug, Bugs};

@@ -1,5 +1,7 @@
 //! Two versions of one program in a cluster: upgrades and downgrades.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::io;
 use std::time::Duration;
 

@@ -2,6 +2,8 @@
 //!
 //! `run::compat` has the conversions. Every item here is exported at its released path.
 
+#![expect(deprecated, reason = "this file implements the deprecated items")]
+
 use std::path::Path;
 
 use ::run::compat::{Plan, Run, RunOptions, branches_of, system_of};
@@ -42,6 +44,7 @@ pub mod run {
 ///
 /// # Panics
 /// If the plan has an unregistered name.
+#[deprecated(note = "use `run_spec`")]
 pub fn run_plan(plan: &Plan, options: RunOptions) -> Run {
     registry::run_spec(&plan.into(), options.into()).into()
 }
@@ -50,6 +53,7 @@ pub fn run_plan(plan: &Plan, options: RunOptions) -> Run {
 ///
 /// # Errors
 /// If a limit was reached.
+#[deprecated(note = "use `run_spec_within`")]
 pub fn run_within(
     plan: &Plan,
     options: RunOptions,
@@ -73,6 +77,7 @@ impl Scenario {
     ///
     /// # Errors
     /// If the protocol refuses the options that this seed draws, or if a fault names a client.
+    #[deprecated(note = "use `Scenario::spec`")]
     pub fn plan(&self, seed: Seed, bug: Option<Bug>) -> Result<Plan, ScenarioError> {
         if let Some(fault) = self.faults.iter().find(|fault| !fault.clients.is_empty()) {
             return Err(self.error_at(&fault.span, "a `Plan` cannot name clients; call `Scenario::spec`"));
@@ -107,6 +112,7 @@ impl Difference {
 ///
 /// # Errors
 /// If the plan does not fail.
+#[deprecated(note = "use `explain_spec`")]
 pub fn explain(
     scenario: &Scenario,
     plan: &Plan,
@@ -118,6 +124,7 @@ pub fn explain(
 }
 
 /// A [`ShrunkRun`] with a plan.
+#[deprecated(note = "use `ShrunkRun`")]
 pub struct Shrunk {
     /// The smallest plan that was found.
     pub plan: Plan,
@@ -137,6 +144,7 @@ pub struct Shrunk {
 ///
 /// # Errors
 /// If the plan does not fail.
+#[deprecated(note = "use `shrink_spec`")]
 pub fn shrink(
     plan: &Plan,
     effort: Effort,
@@ -185,6 +193,7 @@ pub fn chapter(plan: &Plan, report: &Report, reproduce: String) -> Chapter {
 }
 
 /// A [`SavedRun`] in format 2, which holds a plan.
+#[deprecated(note = "use `SavedRun`")]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Replay {
     /// [`FORMAT`].
@@ -260,6 +269,7 @@ impl Replay {
 }
 
 /// A [`ReplayFile`] whose run holds a plan.
+#[deprecated(note = "use `ReplayFile`")]
 #[derive(Clone, Debug, PartialEq)]
 pub enum Saved {
     /// A run.

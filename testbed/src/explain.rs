@@ -22,6 +22,7 @@ use crate::scenario::Scenario;
 use crate::show::record;
 use crate::shrink::DoesNotFail;
 
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::explain;
 
 /// How much later than the original a future may fail. With no limit, futures would run into the same bug anew.

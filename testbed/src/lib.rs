@@ -45,8 +45,10 @@ pub mod sweep;
 pub mod twice;
 pub mod units;
 
+#[expect(deprecated, reason = "a released path")]
 pub use ::run::compat::{Run, RunOptions};
 pub use ::run::limit::{Exceeded, Unfinished};
+#[expect(deprecated, reason = "a released path")]
 pub use ::run::{
     Harness, Measurements, NotRecorded, Recorded, RunContext, RunResult, RunSpec, SystemUnderTest, TraceSink,
     TransactionHistory,
@@ -55,6 +57,7 @@ pub use ::run::{
     commands, cost, measure, monitor, nemesis, plan, programs, report, shell, spec, trail, usual, watch,
     workload,
 };
+#[expect(deprecated, reason = "a released path")]
 pub use compat::{client, run, run_plan as run, run_within};
 pub use contract::{Bug, Bugs, Control, Engine, EngineError, NodeId, Seed, Time, TornTail};
 #[cfg(feature = "explore")]

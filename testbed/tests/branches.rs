@@ -1,5 +1,7 @@
 //! Branches, and the two searches that use them.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;

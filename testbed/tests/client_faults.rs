@@ -1,5 +1,7 @@
 //! Faults that name clients.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::collections::BTreeSet;
 
 use contract::{EventKind, Outcome, Seed, Time};

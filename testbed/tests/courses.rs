@@ -2,6 +2,8 @@
 //! and without the bug it passes. A row that must reach a situation reaches it only without the bug. Each lab also
 //! detects every planted bug of its topic. `cargo xtask scenarios` prints the tables.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::PathBuf;

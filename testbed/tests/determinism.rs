@@ -1,5 +1,7 @@
 //! The same plan gives the same digest, whatever ran before and on whatever thread.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::path::Path;
 
 use seedbed_testbed::scenario::Scenario;

@@ -1,5 +1,7 @@
 //! Expectations on a run's measures, and scenario rows.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use seedbed_testbed::plan::Plan;
 use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::{RunOptions, Seed, Verdict, run};

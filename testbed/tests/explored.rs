@@ -1,6 +1,8 @@
 //! Exploration finds planted bugs, and reports nothing without them. Each counterexample saved in `explored/` is
 //! replayed with and without its bug.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::fs;
 use std::path::PathBuf;
 

@@ -1,5 +1,7 @@
 //! The effects of a scenario's faults: swarms, conditions, fault limits, and equal schedules across clusters.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -1,5 +1,7 @@
 //! Runs that hit a resource limit, and numbers that are too large to be run.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::cell::Cell;
 use std::path::Path;
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! Scenarios whose nodes and clients share a machine.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::time::Duration;
 
 use seedbed_testbed::plan::EnginePlan;

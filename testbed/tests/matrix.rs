@@ -1,6 +1,8 @@
 //! Each fault kind has a scenario of its own. With the planted bug, the recorded seed fails, but only if the fault is
 //! injected. (`cargo xtask matrix` runs many seeds.)
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::fs;
 use std::path::PathBuf;
 

@@ -1,5 +1,7 @@
 //! Every saved failure fails again in the same way, and not without its bug.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::fs;
 use std::path::Path;
 

@@ -1,5 +1,7 @@
 //! The plan that a scenario and a seed produce: defaults, draws and overrides.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::collections::BTreeSet;
 use std::time::Duration;
 

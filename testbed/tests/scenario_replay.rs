@@ -1,5 +1,7 @@
 //! Replays survive saving and loading, and invalid files give clear errors.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::fs;
 use std::path::PathBuf;
 

@@ -1,5 +1,7 @@
 //! Timelines and their stories.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::show::{Logging, Recording};
 use seedbed_testbed::timeline::{Keep, What};

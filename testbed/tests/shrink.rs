@@ -1,5 +1,7 @@
 //! Shrinking keeps the failure, and gives the same result on any number of threads.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::thread;

@@ -1,5 +1,7 @@
 //! Run specs and contexts, their released predecessors, and a system under test from another crate.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::fs;
 use std::process::Command;
 use std::time::Duration;

@@ -1,5 +1,7 @@
 //! The stories of the saved failures.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::show::Recording;
 use seedbed_testbed::view::story::{Length, Step, tell};

@@ -1,5 +1,7 @@
 //! The worlds that the built-in swarms draw, and the checks that only they switch on.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;

@@ -1,6 +1,8 @@
 //! Transactions over shards: runs are functions of their plans, every planted bug shows, and what the isolation
 //! levels allow is seen to happen.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::path::Path;
 
 use contract::ClientId;

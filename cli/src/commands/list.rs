@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use testbed::checker::models::AnyModel;
-use testbed::plan::{Event, KINDS};
+use testbed::plan::Event;
 use testbed::registry::{self, Named};
 use testbed::report::SITUATIONS;
 use testbed::{Bug, measure, scenario};
@@ -44,7 +44,9 @@ fn entries(topic: ListTopic) -> Vec<(String, String)> {
         ListTopic::Engines => named(registry::ENGINES),
         ListTopic::Faults => {
             let keys = |kind| scenario::keys(kind).join(", ");
-            KINDS.iter().map(|k| (k.name.to_owned(), format!("{} ({})", k.about, keys(k)))).collect()
+            testbed::commands::fault_kinds()
+                .map(|k| (k.name.to_owned(), format!("{} ({})", k.about, keys(k))))
+                .collect()
         }
         ListTopic::Conditions => {
             Event::ALL.iter().map(|(_, name, about)| ((*name).to_owned(), (*about).to_owned())).collect()

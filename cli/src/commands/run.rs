@@ -4,7 +4,6 @@ use std::iter;
 
 use serde_json::json;
 use testbed::checker::formats::{edn, jsonl};
-use testbed::plan::Plan;
 use testbed::report::Ending;
 use testbed::scenario::KnownFinding;
 use testbed::show::result_chapter;
@@ -111,6 +110,12 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
 }
 
 /// The JSON field `plan` keeps the layout of version 0.2.0.
-fn released_plan(spec: &RunSpec) -> Plan {
-    spec.clone().into()
+#[expect(deprecated, reason = "the field is released")]
+fn released_plan(spec: &RunSpec) -> testbed::plan::Plan {
+    let mut spec = spec.clone();
+    // That layout needs an engine's name, although a Linux program brings its own storage.
+    if spec.system.commands.is_some() {
+        spec.engine.name = "none".to_owned();
+    }
+    spec.into()
 }

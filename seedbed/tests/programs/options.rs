@@ -1,5 +1,7 @@
 //! Options of programs: a scenario sets them, and mistakes are found before anything runs.
 
+#![expect(deprecated, reason = "these tests also cover the released interface")]
+
 use std::sync::Once;
 
 use seedbed::testbed::scenario::{Scenario, ScenarioError};

@@ -42,6 +42,7 @@ pub mod workload;
 #[cfg(feature = "sql-clients")]
 pub use client::sql;
 pub use client::{Agenda, Request};
+#[expect(deprecated, reason = "a released path")]
 pub use compat::SystemUnderTest;
 pub use harness::Harness;
 pub use harness::context::{RunContext, RunResult, TraceSink};

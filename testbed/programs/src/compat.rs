@@ -1,5 +1,7 @@
 //! The functions of version 0.2.0, which take a [`Plan`].
 
+#![expect(deprecated, reason = "this file implements the deprecated items")]
+
 use contract::FailureModel;
 use harness::compat::{Plan, Run, RunOptions};
 use harness::limit::{Ask, Unfinished};

@@ -15,6 +15,7 @@ pub mod compat {
 
 #[cfg(feature = "sql-clients")]
 pub use harness::sql;
+#[expect(deprecated, reason = "a released path")]
 pub use harness::{
     Agenda, Harness, Measurements, Named, NotRecorded, Recorded, Request, RequestOf, RunContext, RunResult,
     RunSpec, SystemUnderTest, TraceSink, TransactionHistory, inject, node_taken_down,

@@ -1,5 +1,7 @@
 //! Modules of version 0.2.0 whose items have moved or have successors.
 
+#![expect(deprecated, reason = "this file implements the deprecated items")]
+
 /// One type for all built-in protocols. It is defined in [`protocols::any`].
 pub mod replica {
     pub use protocols::any::{Acting, AnyMessage, AnyOptions, AnyRecord, AnyReplica, AnyTimer, BuiltIn};

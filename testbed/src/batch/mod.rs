@@ -15,7 +15,6 @@
 //!
 //! This module starts no thread, reads no clock and handles no signal. The caller supplies all three.
 
-pub(crate) mod report;
 #[cfg(test)]
 pub(crate) mod tests;
 mod workers;

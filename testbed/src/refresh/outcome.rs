@@ -6,7 +6,7 @@ use contract::Bugs;
 use run::{RunContext, RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
 
-use crate::batch::{self, RunLimits};
+use crate::batch::RunLimits;
 use crate::replay::SavedRun;
 use crate::report::{Ending, Fired, Report, Violation};
 use crate::scenario::KnownFinding;
@@ -29,7 +29,6 @@ pub(super) enum Outcome {
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct Found {
     pub(super) ending: Ending,
-    #[serde(deserialize_with = "batch::report::deserialize")]
     pub(super) report: Report,
 }
 

@@ -19,6 +19,7 @@ pub(crate) use self::names::{STABILITY, is_default_monitor};
 use self::options::OptionReader;
 #[cfg(feature = "built-in")]
 pub use self::protocols::{ENGINES, PROTOCOLS, protocol};
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{by_name, run_plan as run, run_within};
 pub use run::Named;
 

@@ -29,6 +29,7 @@ use crate::report::{FindingKind, Fired, Report, Subjects, Verdict};
 use crate::scenario::{KnownFinding, Source};
 use crate::trail::{Recorder, Trail};
 
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{Replay, Saved};
 pub use run::saved::{FORMAT, ReplayError, SPEC_FORMAT};
 
@@ -353,6 +354,7 @@ impl ReplayFile {
         let Header { format, seedbed, kind } = serde_json::from_str(text).map_err(not_a_replay)?;
         let run: SavedRun = match (kind, format) {
             (Kind::Run, SPEC_FORMAT) => serde_json::from_str(text).map_err(not_a_replay)?,
+            #[expect(deprecated, reason = "it is the layout of format 2")]
             (Kind::Run, FORMAT) => serde_json::from_str::<Replay>(text).map_err(not_a_replay)?.into(),
             #[cfg(feature = "explore")]
             (Kind::Exploration, FORMAT) => {

@@ -52,6 +52,7 @@ use search::{FailingRun, ShrinkSearch};
 use summary::FailureSummary;
 
 pub use crate::batch::{InTurn, Shared, Workers};
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{Shrunk, shrink};
 pub(crate) use search::passes_without_its_bug;
 

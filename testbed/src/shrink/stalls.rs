@@ -12,9 +12,9 @@ use sim::code::CodePlace;
 use super::cut::ending;
 use super::fault_reductions::lengthened;
 use super::search::{FailingRun, ShrinkSearch};
-use super::summary::Stall;
 use super::timing::{first_strike, spread, starting_at};
 use crate::plan::{Action, Draw, Kind, Measures, PlannedFault, Settings, Target, Targets, Trigger, origin};
+use crate::report::ThreadStall;
 use crate::spec::{RunSpec, StallPlaces};
 
 /// The most groups of one size that are tried.
@@ -111,7 +111,7 @@ impl ShrinkSearch<'_, '_> {
 }
 
 /// The stalls of a run, the likeliest cause first. That is a long one shortly before the failure.
-fn suspects(run: &FailingRun) -> Vec<&Stall> {
+fn suspects(run: &FailingRun) -> Vec<&ThreadStall> {
     let shown_at = run.load_start + run.shown_at.since(Time::ZERO);
     let mut stalls = Vec::from_iter(run.stalls.iter().rev());
     stalls.sort_by_key(|it| {
@@ -155,14 +155,14 @@ fn at_places(spec: &RunSpec, places: &[CodePlace]) -> RunSpec {
 }
 
 /// One long stall in place of successive ones at one place. Together those may have kept a thread away for long enough.
-fn joined(chain: &[Stall]) -> Option<Stall> {
+fn joined(chain: &[ThreadStall]) -> Option<ThreadStall> {
     let mut long = chain.first()?.clone();
     long.until = chain.iter().map(|stall| stall.until).max()?;
     chain.iter().all(|stall| stall.node == long.node && stall.place == long.place).then_some(long)
 }
 
 /// Replaces the faults that draw stalls with one for each of these stalls.
-fn pinned(best: &FailingRun, stalls: &[Stall]) -> RunSpec {
+fn pinned(best: &FailingRun, stalls: &[ThreadStall]) -> RunSpec {
     let mut spec = best.spec.clone();
     for fault in best.spec.faults().filter(|fault| fault.action.kind == Kind::ThreadStall) {
         spec.fault_details.remove(origin(&fault.name));

@@ -3,13 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 
-use contract::{ClientId, EventKind, NodeId, Outcome, Time};
+use contract::{ClientId, EventKind, Outcome, Time};
 use run::{RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
-use sim::code::{BusyLoop, CodePlace};
+use sim::code::BusyLoop;
 
 use super::weight::weight;
-use crate::batch;
 use crate::report::{Ending, FaultLog, Fired, Report, ThreadStall, Violation};
 use crate::scenario::KnownFinding;
 
@@ -17,7 +16,6 @@ use crate::scenario::KnownFinding;
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct FailureSummary {
     pub(super) violation: Violation,
-    #[serde(deserialize_with = "batch::report::deserialize")]
     pub(super) report: Report,
     pub(super) faults: FaultLog,
     /// Its faults and its end, in the time of the spec.
@@ -28,7 +26,7 @@ pub(super) struct FailureSummary {
     pub(super) serves_from: Time,
     pub(super) invoked: Vec<(ClientId, u64)>,
     pub(super) witnesses: BTreeSet<(ClientId, u64)>,
-    pub(super) stalls: Vec<Stall>,
+    pub(super) stalls: Vec<ThreadStall>,
     /// See [`RunResult::load_start`].
     pub(super) load_start: Time,
     pub(super) busy_loops: Vec<BusyLoop>,
@@ -37,22 +35,6 @@ pub(super) struct FailureSummary {
     pub(super) weight: u64,
     /// The name of the known finding that it shows.
     known: Option<String>,
-}
-
-/// A [`ThreadStall`] as plain data.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Stall {
-    pub(super) node: NodeId,
-    pub(super) place: CodePlace,
-    pub(super) armed_at: Time,
-    pub(super) began: Time,
-    pub(super) until: Time,
-}
-
-impl From<ThreadStall> for Stall {
-    fn from(ThreadStall { node, place, armed_at, began, until, .. }: ThreadStall) -> Self {
-        Self { node, place, armed_at, began, until }
-    }
 }
 
 impl FailureSummary {
@@ -69,7 +51,7 @@ impl FailureSummary {
             end,
             shown_at: run.violated_at.map_or(end, |at| run.spec_time(at)),
             serves_from: answer.map_or(Time::ZERO, |answer| run.spec_time(answer.time)),
-            stalls: guests.iter().flat_map(|guests| &guests.stalls).cloned().map(Stall::from).collect(),
+            stalls: guests.iter().flat_map(|guests| &guests.stalls).cloned().collect(),
             busy_loops: guests.map(|guests| guests.busy_loops.clone()).unwrap_or_default(),
             host_paths: guests.map(|guests| guests.host_paths.clone()),
             weight: weight(spec, &run.report, run.invoked.len()),

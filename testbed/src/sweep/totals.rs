@@ -10,7 +10,7 @@ use serde::{Serialize, Serializer};
 use super::index_set::IndexSet;
 use super::{Group, RunRecord, Tally, Task, Work};
 use crate::batch::{Runner, Workers};
-use crate::replay::{Replay, SavedRun};
+use crate::replay::SavedRun;
 use crate::report::{Explanation, Properties, RunWarning, Violation};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError, Seeds};
 use crate::spec::RunSpec;
@@ -135,7 +135,10 @@ pub struct UnsavedReplay {
     pub replay: SavedRun,
 }
 
+#[expect(deprecated, reason = "the field is released")]
 fn in_format_2<S: Serializer>(replay: &SavedRun, serializer: S) -> Result<S::Ok, S::Error> {
+    use crate::replay::Replay;
+
     // Format 2 has no place for commands and other new settings.
     if SavedRun::from(Replay::from(replay.clone())).spec != replay.spec {
         return replay.serialize(serializer);

@@ -1,5 +1,7 @@
 //! The simulator's speed: CPU time of one thread, medians of several runs.
 
+#![expect(deprecated, reason = "its recorded results come from runs of plans")]
+
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::poll_fn;

@@ -4,6 +4,8 @@
 //! Which bug is whose topic, and where it shows first, stands in `scenarios/course/topics.tsv`. A lab is run as
 //! `seedbed sweep` runs its files: every row with the first seed, then every row with the next.
 
+#![expect(deprecated, reason = "its recorded results come from runs of plans")]
+
 use std::fmt::Write;
 use std::path::Path;
 use std::sync::Mutex;

@@ -12,6 +12,8 @@
 //!
 //! Only the faults of the kind are left out: where a fault shows at a restart alone, the restart stays.
 
+#![expect(deprecated, reason = "its recorded results come from runs of plans")]
+
 use std::path::Path;
 use std::process::ExitCode;
 use std::sync::Mutex;

@@ -7,8 +7,9 @@ use std::process::Command;
 
 use cpu_time::ProcessTime;
 use testbed::scenario::Scenario;
-use testbed::show::{self, Recording};
-use testbed::{RunOptions, Seed};
+use testbed::show;
+use testbed::timeline::Keep;
+use testbed::{RunContext, Seed};
 
 use crate::process::output;
 use crate::release::build;
@@ -49,12 +50,12 @@ pub(crate) fn bench(root: &Path, runs: usize) -> io::Result<()> {
     );
     for name in ["quickstart", "percolator/quickstart", "raft/swarm", "zab/swarm"] {
         let scenario = Scenario::load(&root.join(format!("scenarios/{name}.toml")), &[]);
-        let plan = scenario
-            .and_then(|scenario| scenario.plan(Seed(0), None))
+        let spec = scenario
+            .and_then(|scenario| scenario.spec(Seed(0), None))
             .map_err(|error| io::Error::other(error.to_string()))?;
         let pair = |_| {
-            let (plain, without) = timed(|| testbed::run(&plan, RunOptions::default()));
-            let ((recorded, _), with) = timed(|| Recording::default().run(&plan));
+            let (plain, without) = timed(|| testbed::run_spec(&spec, RunContext::default()));
+            let ((recorded, _), with) = timed(|| show::record(&spec, Keep::default(), None));
             assert_eq!(
                 plain.report.digest, recorded.report.digest,
                 "recording a timeline should not change the run's digest"
@@ -64,11 +65,11 @@ pub(crate) fn bench(root: &Path, runs: usize) -> io::Result<()> {
         let mut pairs: Vec<(f64, f64)> = (0..runs.max(1)).map(pair).collect();
         pairs.sort_by(|one, other| one.0.total_cmp(&other.0));
         let (ratio, without) = pairs[pairs.len() / 2];
-        let (run, timeline) = Recording::default().run(&plan);
+        let (run, timeline) = show::record(&spec, Keep::default(), None);
         let events = timeline.events.len() + timeline.left_out;
         let (page, packing) = timed(|| {
             testbed::view::page::html(&[
-                show::chapter(&plan, &run.report, String::new()).pack(Some(timeline), 1)
+                show::result_chapter(&spec, &run, String::new()).pack(Some(timeline), 1)
             ])
         });
         let (percent, size) = (100.0 * (ratio - 1.0), page.len() as f64 / 1e6);

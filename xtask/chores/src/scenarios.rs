@@ -8,7 +8,7 @@ use std::fmt::Write;
 use std::path::Path;
 
 use contract::{Seed, Time};
-use testbed::plan::Plan;
+use testbed::RunSpec;
 
 use crate::labs::{self, LABS, name_of};
 
@@ -55,13 +55,13 @@ pub(crate) fn document(root: &Path) -> Result<String, String> {
         for (file, scenario) in lab.rows(root)? {
             let row = name_of(&scenario);
             let name = if row == "-" { scenario.name() } else { row.to_owned() };
-            let plan = scenario.plan(Seed(0), None).map_err(|error| error.to_string())?;
+            let spec = scenario.spec(Seed(0), None).map_err(|error| error.to_string())?;
             let key = (file.to_owned(), row.to_owned());
             let (bug, seed, shows) = planted.remove(&key).unwrap_or(("-", "-", "-"));
             let bug = if bug == "-" { "-".to_owned() } else { format!("`{bug}`") };
             rows += 1;
             red += u32::from(bug != "-");
-            let expects = expectations(&plan);
+            let expects = expectations(&spec);
             let _ = writeln!(text, "| {name} | `{file}` | {expects} | {bug} | {seed} | {shows} |");
         }
     }
@@ -84,9 +84,9 @@ pub(crate) fn document(root: &Path) -> Result<String, String> {
 }
 
 /// What a row expects of its numbers, and within which part of the run.
-fn expectations(plan: &Plan) -> String {
-    let described = plan.expectations.iter().map(|expected| {
-        let window = match (expected.from > Time::ZERO, expected.until < plan.until) {
+fn expectations(spec: &RunSpec) -> String {
+    let described = spec.expectations.iter().map(|expected| {
+        let window = match (expected.from > Time::ZERO, expected.until < spec.until) {
             (false, false) => String::new(),
             (true, false) => format!(" from {}", expected.from),
             (false, true) => format!(" until {}", expected.until),
@@ -94,7 +94,7 @@ fn expectations(plan: &Plan) -> String {
         };
         format!("{}: `{}`{window}", expected.name, expected.that)
     });
-    let reached = plan.checks.sometimes.iter().map(|situation| format!("reaches {}", situation.situation));
+    let reached = spec.checks.sometimes.iter().map(|situation| format!("reaches {}", situation.situation));
     let all: Vec<String> = described.chain(reached).collect();
     if all.is_empty() { "the laws of every run".to_owned() } else { all.join("; ") }
 }

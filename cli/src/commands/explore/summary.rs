@@ -72,9 +72,8 @@ fn ending(
 ) -> String {
     let ExplorationResult { outcome, end, depth, saved, .. } = explored;
     if let Some(found) = &outcome.found {
-        let lines = wrapped("", &format!("{}: {}", found.law, found.message));
-        let mut text =
-            lines.replacen(&*found.law, &term.paint(out, Style::Red, &found.law).to_string(), 1) + "\n";
+        let law = term.paint(out, Style::Red, &found.law);
+        let mut text = wrapped("", &format!("{law}: {}", found.message)) + "\n";
         let explorer =
             testbed::registry::explore(exploration).expect("the search has used the same exploration");
         let actions = Vec::from_iter(found.steps.iter().map(|step| step.action.clone()));

@@ -11,6 +11,8 @@
 //! | [`SystemUnderTest`], [`FaultTarget`] | [`System`](crate::System), [`Nodes`](crate::nemesis::Nodes) |
 //! | [`Moment`], [`Measure`] | [`Sample`] |
 
+#![expect(deprecated, reason = "this module implements the deprecated items")]
+
 mod adapter;
 mod sentences;
 mod system;
@@ -54,6 +56,7 @@ const VERSION_SEPARATOR: &str = ", ";
 const MACHINE_PREFIX: &str = " machine=";
 
 /// A scenario with every choice made. Replays of format 2 hold one.
+#[deprecated(note = "use `RunSpec`")]
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Plan {
     /// The scenario's name.
@@ -268,6 +271,7 @@ impl Plan {
 }
 
 /// The content of [`Plan::engine`], such as `lsm page=512 machine={…}`. Sizes are in bytes. `None` leaves the default.
+#[deprecated(note = "use `EngineSpec`")]
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct EnginePlan<'a> {
     /// The engine's name.
@@ -373,6 +377,7 @@ fn parse_branch(at: Time, name: &str, action: &plan::Action) -> Option<Branch> {
 }
 
 /// The parts of a run to keep beside its report.
+#[deprecated(note = "use `RunContext`")]
 #[derive(Default)]
 pub struct RunOptions {
     /// Gets one line for each event.
@@ -406,6 +411,7 @@ impl Drop for ResetGuard {
 }
 
 /// Does `work`, which carries out one plan, and records that run in `timeline`.
+#[deprecated(note = "use `RunContext::recorder`")]
 pub fn record<T>(timeline: Timeline, logging: Option<Logging>, work: impl FnOnce() -> T) -> (T, Timeline) {
     let recorder = Recorder::new(timeline);
     RECORDER.set(recorder.clone());
@@ -418,6 +424,7 @@ pub fn record<T>(timeline: Timeline, logging: Option<Logging>, work: impl FnOnce
 }
 
 /// Does `work`, which carries out one plan, and returns that run's visits.
+#[deprecated(note = "use `RunContext::coverage`")]
 pub fn collect<T>(interest: Interest, work: impl FnOnce() -> T) -> (T, Vec<Visit>) {
     let coverage = Coverage::new(interest);
     COVERAGE.set(coverage.clone());
@@ -426,6 +433,7 @@ pub fn collect<T>(interest: Interest, work: impl FnOnce() -> T) -> (T, Vec<Visit
 }
 
 /// A finished run of a [`Plan`].
+#[deprecated(note = "use `RunResult`")]
 pub struct Run {
     /// See [`RunResult::report`].
     pub report: Report,
@@ -453,6 +461,7 @@ impl Run {
 }
 
 /// The measurements at one moment. All except the gauges are monotonic.
+#[deprecated(note = "use `Sample`")]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Moment {
     /// The simulated time.
@@ -478,6 +487,7 @@ impl From<&Moment> for Sample {
 }
 
 /// A named number of a [`Moment`].
+#[deprecated(note = "use `SAMPLE_MEASURES`")]
 #[derive(Clone, Copy, Debug)]
 pub struct Measure {
     /// Its name in `[[expect]]`.

@@ -19,6 +19,7 @@ use crate::spec::plan::Kind;
 ///
 /// Build one on the world and the records of a [`Harness`](crate::Harness), and pass it to
 /// [`Harness::run`](crate::Harness::run). The nemesis acts on it through [`FaultTarget`].
+#[deprecated(note = "use `System`")]
 pub trait SystemUnderTest: FaultTarget {
     /// The messages that nodes and clients exchange.
     type Message: 'static;
@@ -145,6 +146,7 @@ pub trait SystemUnderTest: FaultTarget {
 }
 
 /// The nemesis's interface to the cluster and the world. `Ground` is another name for it.
+#[deprecated(note = "use `Nodes`")]
 pub trait FaultTarget {
     /// Simulated time.
     fn now(&self) -> Time;

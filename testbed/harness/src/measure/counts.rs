@@ -6,7 +6,7 @@ use contract::Control;
 use serde::{Deserialize, Serialize};
 
 /// Counters of replica activity.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
     /// Times that a node became leader.
     pub elections: u64,
@@ -86,7 +86,7 @@ pub struct Operations {
 }
 
 /// Counters of transactions.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TransactionCounts {
     /// Took effect.
     pub committed: u64,

@@ -25,6 +25,7 @@ pub(crate) use self::timings::TimingLog;
 use self::window::WINDOW_MEASURES;
 pub(crate) use self::window::Window;
 use self::words::{Compare, NoPredicate, words};
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{Measure, Moment};
 
 /// The state of the live nodes at one moment.
@@ -152,6 +153,7 @@ macro_rules! measures {
         ];
 
         /// The measures that a [`Moment`] provides. [`described`] lists all measures.
+        #[expect(deprecated, reason = "it lists the released measures")]
         pub const MEASURES: &[Measure] = &[$(Measure { name: $name, about: $about, is_gauge: $gauge, of: |$sample| $of }),*];
     };
 }
@@ -351,6 +353,7 @@ mod tests {
         assert_eq!(error("answered == many"), "found `many` where a number was expected");
     }
 
+    #[expect(deprecated, reason = "it tests the released type")]
     #[test]
     fn counters_are_measured_as_deltas_and_gauges_as_final_values() {
         let at = |answered, leaders| Moment {

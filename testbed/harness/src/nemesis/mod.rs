@@ -58,6 +58,7 @@ pub(crate) use self::steps::{AppliedEntry, StepTraps};
 pub use self::target::{Alarms, Calendar, Nodes, SharedAlarms, Stop, Wake};
 pub use self::traps::CallTraps;
 use self::triggers::{DueEntry, Firing, Triggers};
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{FaultTarget, FaultTarget as Ground};
 use crate::report::{Extent, Fired, FiredFault};
 use crate::spec::RunSpec;

@@ -16,6 +16,7 @@ use timeline::{Detail, Recorder, Sentence, Text, What};
 pub use self::fault_words::fault_sentence;
 pub use self::logs::{BadFilter, Filter, Logging};
 pub use self::logs::{LogLineSink, replace_log_sink};
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::record;
 
 /// Records a stimulus to a node. The text follows the node's name in a sentence.

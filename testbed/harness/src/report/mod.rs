@@ -151,7 +151,7 @@ pub fn lasting(name: &str) -> &'static str {
 }
 
 /// How far the nemesis went.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Extent {
     /// The fault limit.
     pub limits: Limits,
@@ -197,7 +197,7 @@ impl fmt::Display for Extent {
 }
 
 /// The result of a run.
-#[derive(Clone, Debug, Serialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Report {
     /// The scenario's name.
     pub scenario: String,
@@ -267,7 +267,7 @@ pub struct GuestReport {
 }
 
 /// One sleep of a thread between two system calls.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct ThreadStall {
     /// The thread's node.

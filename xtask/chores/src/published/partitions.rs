@@ -5,6 +5,8 @@
 //! the same, with the leader away altogether and the log of the middle behind the others'. *Chained*: the
 //! leader, at one end of a chain, does not reach the other end.
 
+#![expect(deprecated, reason = "its recorded results come from runs of plans")]
+
 use contract::Seed;
 use testbed::scenario::Scenario;
 use testbed::{RunOptions, registry, run};

@@ -2,6 +2,8 @@
 //! it back. With a leader a read takes the way to the leader and a round of the leader's, and so does the
 //! write.
 
+#![expect(deprecated, reason = "its recorded results come from runs of plans")]
+
 use std::time::Duration;
 
 use contract::{Address, ClientId, Seed};

@@ -28,6 +28,7 @@ pub use self::kind::{KINDS, Kind, KindInfo, Length, Measure, Scope, Setting, Uni
 pub use self::predicate::{Event, Field, Predicate};
 pub use self::target::{Cast, Roles, Shape, Target, Targets};
 pub use self::transactions::{CommitMode, Isolation, TransactionPlan};
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{EnginePlan, Plan};
 pub use crate::measure::words::{Compare, NoPredicate, words};
 

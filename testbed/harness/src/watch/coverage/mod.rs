@@ -15,6 +15,7 @@ use contract::{NodeId, Time};
 use serde::{Deserialize, Serialize};
 
 pub(crate) use self::replicas::GroupCoverage;
+#[expect(deprecated, reason = "a released path")]
 pub use crate::compat::collect;
 use crate::hash;
 use crate::history::records::Records;
