@@ -159,11 +159,20 @@ impl StoreAudit {
 
     /// The last changes to a key up to a time, a sentence each. The sentences call the key `name`.
     pub fn describe_key(&self, key: &Bytes, name: impl Display, until: Time) -> Vec<String> {
+        let line = |(at, group, event)| format!("key {name} in {group} at {at}: {event}");
+        self.changes_of_key(key, until).map(line).collect()
+    }
+
+    /// The last changes to a key up to a time, each with its time and its group.
+    pub fn changes_of_key(
+        &self,
+        key: &Bytes,
+        until: Time,
+    ) -> impl Iterator<Item = (Time, GroupId, impl Display)> {
         let all = self.keys.get(key).map_or(&[][..], |state| &state.events);
         let events = &all[..all.partition_point(|(at, ..)| *at <= until)];
-        let line = |(at, group, event): &(Time, GroupId, KeyEvent)| {
-            format!("key {name} in {group} at {at}: {event}")
-        };
-        events[events.len().saturating_sub(EVENTS_MAX)..].iter().map(line).collect()
+        events[events.len().saturating_sub(EVENTS_MAX)..]
+            .iter()
+            .map(|(at, group, event)| (*at, *group, event))
     }
 }

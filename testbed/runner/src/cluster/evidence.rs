@@ -83,7 +83,7 @@ pub(super) fn of<R: Replica>(
         );
     }
     if let Some((store, contested)) = store.zip(violation.subjects.contested.as_ref()) {
-        lines.extend(store.describe(contested).into_iter().map(Sentence::from));
+        lines.extend(store.describe(contested));
     }
     lines
 }

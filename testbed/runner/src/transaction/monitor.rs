@@ -11,6 +11,7 @@ use run::RunSpec;
 use run::audit::AuditCheck;
 use run::records::SharedRecords;
 use run::report::{ContestedKeys, Finding};
+use timeline::{Sentence, sentence};
 use transaction::{Link, LocalBoxFuture};
 
 /// The tables are checked after each commit, or less often if the store has more keys than this.
@@ -94,7 +95,7 @@ impl StoreMonitor {
     }
 
     /// The latest changes to the keys of an anomaly.
-    pub(crate) fn describe(&self, contested: &ContestedKeys) -> Vec<String> {
+    pub(crate) fn describe(&self, contested: &ContestedKeys) -> Vec<Sentence> {
         let audit = self.audit.borrow();
         let key_of = |number: u64| match self.tables {
             Some(tables) => {
@@ -103,9 +104,13 @@ impl StoreMonitor {
             None => contested.name_of(number),
         };
         let keys = contested.numbers.iter().filter_map(|number| Some((number, key_of(*number)?)));
-        keys.take(KEYS_MAX)
-            .flat_map(|(number, key)| audit.describe_key(&key, number, contested.until))
-            .collect()
+        let mut lines = Vec::new();
+        for (number, key) in keys.take(KEYS_MAX) {
+            for (at, group, event) in audit.changes_of_key(&key, contested.until) {
+                lines.push(sentence!("key {number} in {group} at {at}: {event}", at));
+            }
+        }
+        lines
     }
 }
 
