@@ -33,6 +33,29 @@ use seedbed_testbed::watch::{Alert, Seen, Surroundings, Watch};
 use seedbed_testbed::workload::kv::KvClient;
 use seedbed_testbed::{NotRecorded, Recorded, TransactionCounts, TransactionHistory};
 
+/// Items that `run` defined in 0.4.0.
+mod of_run {
+    use run::commands::{
+        HostFacts, NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, SYSTEM_NAME, Template, TemplateError,
+        UNAVAILABLE, Vocabulary, check, check_pattern, check_test_folder, examine_host, guest_cpu_time,
+        missing_program, named_files, operations, placeholders, run, run_with_setup,
+    };
+    use run::compat::{
+        EnginePlan, Measure, Moment, Plan, Run, RunOptions, branches_of, collect, record, run_programs,
+        system_of, versions,
+    };
+    use run::programs::{
+        Client, Ended, Failure, NamedClient, PropertyResult, SetupSummary, States, Testbed, check_options,
+        count_versions, on_run_thread, run_on_own_thread, run_within, transacts,
+    };
+    use run::{
+        Agenda, Harness, Measurements, Named, NotRecorded, Recorded, Request, RequestOf, RunContext,
+        RunResult, RunSpec, SystemUnderTest, TraceSink, TransactionHistory, arrivals, audit, cost, coverage,
+        inject, limit, measure, monitor, nemesis, node_taken_down, observe, panics, plan, records, report,
+        saved, shell, spec, sql, stability, trail, usual, watch, workload,
+    };
+}
+
 /// Items that `runner` and `protocols` defined in 0.2.0.
 mod moved {
     use protocols::percolator::op::{Region as _, Span as _};

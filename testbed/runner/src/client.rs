@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use contract::kv::Op;
 use contract::{Address, ClientId, GroupId, OpId, Outcome, Response, Time, TimerId};
-use run::arrivals::{Arrivals, arrivals_of_client};
-use run::plan::WorkloadPlan;
-use run::records::SharedRecords;
-use run::workload::FinalStep;
-use run::{Agenda, Request, RunSpec};
+use harness::arrivals::{Arrivals, arrivals_of_client};
+use harness::plan::WorkloadPlan;
+use harness::records::SharedRecords;
+use harness::workload::FinalStep;
+use harness::{Agenda, Request, RunSpec};
 use transaction::{FinishedRequest, Session};
 
 use crate::client_env::Env;
@@ -20,7 +20,7 @@ use crate::multi;
 use crate::service::AnyAnswer;
 use crate::transport::SimTransport;
 
-pub use run::records::Records;
+pub use harness::records::Records;
 
 /// The timer for the next arrival, or for a pause of the final reads. All other timers of a client belong to its session.
 const ARRIVAL: TimerId = TimerId(0);

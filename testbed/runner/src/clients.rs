@@ -4,8 +4,8 @@ use std::rc::Rc;
 
 use ::transaction::ClusterLink;
 use contract::{Address, ClientId, Response, TimerId};
-use run::RunSpec;
-use run::records::SharedRecords;
+use harness::RunSpec;
+use harness::records::SharedRecords;
 
 use crate::client::KvClientDriver;
 use crate::client_env::Env;

@@ -7,14 +7,14 @@ pub mod replica {
     pub use protocols::any::{Acting, AnyMessage, AnyOptions, AnyRecord, AnyReplica, AnyTimer, BuiltIn};
 }
 
-/// The functions of [`cluster`](crate::cluster), for a [`Plan`](::run::plan::Plan).
+/// The functions of [`cluster`](crate::cluster), for a [`Plan`](harness::plan::Plan).
 pub mod run {
     use contract::Replica;
+    pub use harness::TraceSink;
+    use harness::compat::Plan;
+    pub use harness::compat::{Run, RunOptions};
+    use harness::limit::{Ask, Unfinished};
     use protocols::any::AnyOptions;
-    pub use run::TraceSink;
-    use run::compat::Plan;
-    pub use run::compat::{Run, RunOptions};
-    use run::limit::{Ask, Unfinished};
 
     use crate::cluster;
 

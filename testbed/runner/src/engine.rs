@@ -1,8 +1,8 @@
 //! The storage engine of a run's servers.
 
 use contract::Bugs;
-use run::spec::EngineSpec;
-use run::{Named, RunSpec};
+use harness::spec::EngineSpec;
+use harness::{Named, RunSpec};
 use sim::{DiskEntry, SimFs};
 pub(crate) use storage::any::AnyOptions;
 use storage::any::{NAMES, Tuning};

@@ -1,7 +1,7 @@
-//! The built-in cluster: servers that run a protocol, and their clients, as a [`System`](::run::System).
+//! The built-in cluster: servers that run a protocol, and their clients, as a [`System`](harness::System).
 //!
 //! Reading order: [`cluster`], `service.rs`, `transport.rs` and [`client`], then `transaction/` and `sql/`. The nemesis, the monitors
-//! and the report are in the crate `seedbed-run`, whose modules are exported here too.
+//! and the report are in the crate `seedbed-harness`, whose modules are exported here too.
 
 pub mod client;
 mod client_env;
@@ -19,9 +19,9 @@ mod sql;
 mod transaction;
 mod transport;
 
-pub use ::run::{Named, NotRecorded, Recorded, TransactionHistory};
-pub use ::run::{
-    cost, coverage, limit, measure, monitor, nemesis, observe, panics, plan, programs, report, saved, watch,
-    workload,
-};
 pub use compat::{replica, run};
+pub use harness::{Named, NotRecorded, Recorded, TransactionHistory};
+pub use harness::{
+    cost, coverage, limit, measure, monitor, nemesis, observe, panics, plan, report, saved, watch, workload,
+};
+pub use programs;

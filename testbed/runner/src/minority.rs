@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use contract::{ClientId, Membership, NodeId};
-use run::measure::MinorityCounts;
+use harness::measure::MinorityCounts;
 
 /// Tracks which servers are cut off, and the requests to them.
 #[derive(Debug, Default)]

@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use contract::{Address, Packet, Replica, Service, Time};
+use harness::RunSpec;
 use protocols::percolator::{Mutation, MutationKind, RangeOp, Ret, SchedulerOp, ShardOp, StoreOp, StoreRet};
-use run::RunSpec;
 use sim::World;
 use timeline::transaction::{Intent, Phases, Reply, Request};
 use timeline::{Detail, Recorder};

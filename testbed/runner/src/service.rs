@@ -9,11 +9,11 @@ use contract::{
     Batch, Bytes, ClientId, Control, EngineError, Entry, GroupId, ReadStore, Rejection, Request, Service,
     Standing, WireSize,
 };
+use harness::RunSpec;
+use harness::spec::ServiceKind;
 use protocols::KvService;
 use protocols::multi::MultiService;
 use protocols::percolator::{Layout, PlacementOp, StoreOp, StoreService};
-use run::RunSpec;
-use run::spec::ServiceKind;
 
 use crate::segment::Segment;
 

@@ -5,10 +5,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{GroupId, NodeId, Request, Response, Service, TimerId};
+use harness::RunSpec;
+use harness::records::SharedRecords;
+use harness::spec::ServiceKind;
 use protocols::percolator::{StoreOp, StoreRet, StoreService};
-use run::RunSpec;
-use run::records::SharedRecords;
-use run::spec::ServiceKind;
 use transaction::Transport;
 
 use crate::client_env::Env;

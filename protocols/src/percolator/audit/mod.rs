@@ -24,7 +24,7 @@ use std::fmt::Display;
 use contract::{Batch, Bytes, GroupId, Time};
 
 use self::changes::{BatchChanges, KeyChanges};
-use self::key::{KeyEvent, KeyState};
+use self::key::KeyState;
 use self::moves::Ownership;
 use self::outcomes::Outcomes;
 use self::reads::AnsweredReads;

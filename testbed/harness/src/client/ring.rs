@@ -7,10 +7,6 @@ use crate::spec::RunSpec;
 /// The nodes that clients talk to.
 pub struct NodeRing(Vec<NodeId>);
 
-#[cfg_attr(
-    not(feature = "sql-clients"),
-    expect(dead_code, reason = "a program's function chooses its nodes")
-)]
 impl NodeRing {
     /// The nodes that the clients of a run talk to.
     pub fn of(spec: &RunSpec) -> Self {

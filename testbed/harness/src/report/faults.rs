@@ -27,7 +27,7 @@ pub struct FiredFault {
     pub name: String,
     /// The event that fired it. `None` if its time had come.
     pub trigger: Option<Sentence>,
-    /// What it did, or why it did nothing. [`fault_sentence`](crate::observe::describe_fault) gives the phrase for a
+    /// What it did, or why it did nothing. [`fault_sentence`](crate::observe::fault_sentence) gives the phrase for a
     /// fault of the world.
     pub effect: Sentence,
     /// The fully resolved action, or `None` if nothing happened.

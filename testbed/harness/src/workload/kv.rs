@@ -203,7 +203,7 @@ pub(super) fn unique_value(prefix: &str, client: ClientId, made: u64, size: usiz
     value.into()
 }
 
-/// Finds the labels with which [`unique_value`] begins a value, such as `c3.17 `, each with its offset.
+/// Finds the labels with which `unique_value` begins a value, such as `c3.17 `, each with its offset.
 pub fn value_labels(bytes: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let after_number = |at: usize, end: u8| {
         let digits = bytes[at..].iter().take_while(|byte| byte.is_ascii_digit()).count();

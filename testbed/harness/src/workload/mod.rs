@@ -10,6 +10,8 @@
 //!
 //! To add a workload, write its file here and give it a row in `table.rs`.
 
+#![cfg_attr(not(feature = "sql-clients"), expect(dead_code, reason = "only SQL clients run those workloads"))]
+
 pub mod calls;
 mod compat;
 mod keys;

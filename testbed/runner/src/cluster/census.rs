@@ -4,9 +4,9 @@ use std::collections::BTreeSet;
 
 use contract::placement::{REPLICAS, server_of};
 use contract::{GroupId, Membership, NodeId, Replica, Role};
+use harness::measure::{Gauges, PlacementCensus};
+use harness::nemesis::Requests;
 use node::inventory::replica_prefix;
-use run::measure::{Gauges, PlacementCensus};
-use run::nemesis::Requests;
 
 use super::{ProtocolCluster, Server};
 use crate::service::first_layout;

@@ -1,7 +1,7 @@
 //! The past of the nodes and keys that a violation is about.
 
 use contract::{Address, GroupId, NodeId, Packet, Replica};
-use run::report::Violation;
+use harness::report::Violation;
 use timeline::{Sentence, sentence};
 
 use super::PacketOf;

@@ -5,9 +5,9 @@ use std::rc::Rc;
 
 use contract::placement::{Assignment, server_of};
 use contract::{Cluster, GroupId, NodeId, Observer, Replica};
+use harness::RunSpec;
+use harness::watch::Watch;
 use node::{HostOptions, PlacedSetup, ReplicaFactory, Setup};
-use run::RunSpec;
-use run::watch::Watch;
 use sim::World;
 use storage::journal::JournalOptions;
 

@@ -1,11 +1,11 @@
 //! The servers of a protocol, as the nemesis acts on them.
 
 use contract::{Control, FsError, GroupId, Membership, NodeId, ProtocolOptions, Replica, Role, Seed};
+use harness::nemesis::{Calendar, Capabilities, Durability, Nodes, Requests, Stop};
+use harness::plan::Kind;
+use harness::stability::Connectivity;
+use harness::{inject, node_taken_down};
 use node::HostError;
-use run::nemesis::{Calendar, Capabilities, Durability, Nodes, Requests, Stop};
-use run::plan::Kind;
-use run::stability::Connectivity;
-use run::{inject, node_taken_down};
 use sim::Injected;
 use sim::fault::Fault;
 

@@ -1,8 +1,8 @@
 //! The cluster in the quiet tail: the members that stay behind, the requests that are refused, and each server's state.
 
 use contract::{GroupId, Index, NodeId, Rejection, Replica, Time};
-use run::audit::AuditCheck;
-use run::nemesis::{Nodes, Requests};
+use harness::audit::AuditCheck;
+use harness::nemesis::{Nodes, Requests};
 
 use super::ProtocolCluster;
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use contract::{Address, ClientId, NodeId, Time};
 use futures::future::LocalBoxFuture;
-use run::RunSpec;
-use run::records::SharedRecords;
-use run::sql::{ClientMachine, Socket, run_client};
+use harness::RunSpec;
+use harness::records::SharedRecords;
+use harness::sql::{ClientMachine, Socket, run_client};
 
 use super::stream::{StreamEnd, StreamEnv};
 use crate::segment::Segment;

@@ -1,7 +1,7 @@
 //! SQL in the built-in cluster: a SQL server on each node, as with `seedbed serve --sql`, and their clients.
 //!
 //! ```text
-//! run::sql ─▶ client ─▶ stream ─▶ server: Connection ─▶ Session ─▶ Database ─▶ transport ─▶ data groups, scheduler
+//! harness::sql ─▶ client ─▶ stream ─▶ server: Connection ─▶ Session ─▶ Database ─▶ transport ─▶ data groups, scheduler
 //! ```
 //!
 //! A server shares its node's address, clock and crashes. So a crash ends its transactions and index builds at any step.
@@ -15,8 +15,8 @@ use std::hash::Hash;
 use std::rc::Rc;
 
 use contract::{Address, ClientId, NodeId, Packet, Response, WireSize};
-use run::RunSpec;
-use run::records::SharedRecords;
+use harness::RunSpec;
+use harness::records::SharedRecords;
 use sim::{Event, World};
 
 use self::client::SqlClientMachine;

@@ -7,9 +7,9 @@ use std::rc::Rc;
 
 use ::sql::{Connection, Next, Session, Settings};
 use contract::{Address, Response};
-use run::RunSpec;
-use run::records::SharedRecords;
-use run::sql::Socket;
+use harness::RunSpec;
+use harness::records::SharedRecords;
+use harness::sql::Socket;
 use sim::rng::{Keys, Purpose};
 use transaction::Database;
 

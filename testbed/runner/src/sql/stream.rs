@@ -9,7 +9,7 @@ use std::task::{Poll, Waker};
 
 use contract::{Address, Env, GroupId, Packet, Request, Response, WireSize};
 use futures::future::LocalBoxFuture;
-use run::sql::Socket;
+use harness::sql::Socket;
 use sim::SimEnv;
 
 use super::AnyPacket;

@@ -8,11 +8,11 @@ use std::time::Duration;
 
 use contract::{Address, ClientId, GroupId, NodeId, Request, Response, TimerId};
 use futures::future::{AbortHandle, abortable};
+use harness::RunSpec;
+use harness::records::SharedRecords;
 use protocols::percolator::StoreOp;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
-use run::RunSpec;
-use run::records::SharedRecords;
 use transaction::{ClusterLink, Transport};
 
 use crate::client_env::Env;

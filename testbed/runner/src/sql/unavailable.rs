@@ -3,8 +3,8 @@
 use std::rc::Rc;
 
 use contract::NodeId;
-use run::RunSpec;
-use run::records::SharedRecords;
+use harness::RunSpec;
+use harness::records::SharedRecords;
 
 use crate::transaction::StoreMetadata;
 use crate::transaction::monitor::TableLayout;

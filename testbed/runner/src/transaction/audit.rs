@@ -5,9 +5,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{GroupId, Time};
+use harness::RunSpec;
+use harness::records::SharedRecords;
 use protocols::percolator::{Ret, StoreOp, StoreRet, Timestamp};
-use run::RunSpec;
-use run::records::SharedRecords;
 use transaction::{Link, LocalBoxFuture, Order, Span};
 
 use super::store::StoreClient;

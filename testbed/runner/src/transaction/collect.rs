@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use contract::Time;
+use harness::arrivals::exponential_delay;
 use rand_chacha::ChaCha8Rng;
-use run::arrivals::exponential_delay;
 
 use super::bugs;
 use super::store::StoreClient;

@@ -13,7 +13,7 @@
 //! coalesced into one packet per peer (`node/src/coalesce.rs`).
 //!
 //! `store.rs` gives the library its environment. Clients (`client.rs`) record transactions beside operations
-//! (`run::records`), and the run passes them to `checker::isolation`. Account totals, the order of timestamps and
+//! (`harness::records`), and the run passes them to `checker::isolation`. Account totals, the order of timestamps and
 //! leftover locks (`audit.rs`) are checked separately. `monitor.rs` checks the stored state.
 //!
 //! # Maintenance

@@ -6,11 +6,11 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{Batch, Bytes, GroupId, Time};
+use harness::RunSpec;
+use harness::audit::AuditCheck;
+use harness::records::SharedRecords;
+use harness::report::{ContestedKeys, Finding};
 use protocols::percolator::{StoreAudit, StoreBreach, StoreOp, StoreRet};
-use run::RunSpec;
-use run::audit::AuditCheck;
-use run::records::SharedRecords;
-use run::report::{ContestedKeys, Finding};
 use timeline::{Sentence, sentence};
 use transaction::{Link, LocalBoxFuture};
 

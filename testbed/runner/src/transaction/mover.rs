@@ -5,11 +5,11 @@
 use std::time::Duration;
 
 use contract::Time;
+use harness::arrivals::exponential_delay;
+use harness::spec::PlacementSpec;
 use protocols::percolator::SchedulerOp;
 use rand::Rng;
 use rand_chacha::ChaCha8Rng;
-use run::arrivals::exponential_delay;
-use run::spec::PlacementSpec;
 
 use super::balance;
 use super::store::StoreClient;

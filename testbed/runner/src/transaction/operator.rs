@@ -4,10 +4,10 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::ClientId;
-use run::RunSpec;
-use run::plan::TransactionPlan;
-use run::records::SharedRecords;
-use run::spec::PlacementSpec;
+use harness::RunSpec;
+use harness::plan::TransactionPlan;
+use harness::records::SharedRecords;
+use harness::spec::PlacementSpec;
 use sim::rng::{Keys, Purpose};
 use transaction::ClusterLink;
 

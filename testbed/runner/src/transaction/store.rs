@@ -7,13 +7,13 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{Bugs, ClientId, GroupId, Time};
+use harness::RunSpec;
+use harness::plan::{self, TransactionPlan};
+use harness::records::SharedRecords;
+use harness::report::Finding;
 use protocols::percolator::{Ret, StoreOp, StoreRet, Timestamp};
 use rand::{Rng, SeedableRng};
 use rand_chacha::ChaCha8Rng;
-use run::RunSpec;
-use run::plan::{self, TransactionPlan};
-use run::records::SharedRecords;
-use run::report::Finding;
 use sim::rng::{Keys, Purpose};
 use transaction::{
     ClusterLink, CommitMode, Database, Environment, Event, Isolation, Link, LocalBoxFuture, Options,
