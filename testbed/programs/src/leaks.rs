@@ -91,7 +91,9 @@ fn callers(backtrace: &Backtrace) -> Vec<String> {
     let text = backtrace.to_string();
     let mut lines = text.lines().map(str::trim).peekable();
     let mut callers = Vec::new();
-    while let Some(line) = lines.next().filter(|_| callers.len() < CALLERS_MAX) {
+    while callers.len() < CALLERS_MAX
+        && let Some(line) = lines.next()
+    {
         let place =
             lines.next_if(|next| next.starts_with("at ")).map(|place| portable_path(&place["at ".len()..]));
         let function =

@@ -230,7 +230,7 @@ impl ReportedLogs {
     fn announce(&mut self, node: NodeId) {
         let log = &mut self.nodes[node.slot()];
         if !std::mem::replace(&mut log.is_announced, true) {
-            let start = Some(LogRecord::Start(log.start)).filter(|_| log.start != Mark::ZERO);
+            let start = (log.start != Mark::ZERO).then_some(LogRecord::Start(log.start));
             let records =
                 Vec::from_iter(start.into_iter().chain(log.entries.iter().cloned().map(LogRecord::Entry)));
             self.watch.started(node, &log.view, &records, log.start);

@@ -260,26 +260,27 @@ fn parts(rest: &mut &str, known: &Vocabulary<'_>, is_in_join: bool) -> Result<Ve
     while let Some(next) = rest.chars().next() {
         *rest = &rest[next.len_utf8()..];
         let opens = next == '{' && !text.ends_with('$');
-        if let Some(name) =
-            rest.strip_prefix('{').filter(|_| opens).and_then(|inner| name_before(inner, "}}"))
-        {
+        if opens && let Some(name) = rest.strip_prefix('{').and_then(|inner| name_before(inner, "}}")) {
             text += &format!("{{{name}}}");
             *rest = &rest[name.len() + 3..];
-        } else if let Some(name) =
-            rest.strip_prefix('{').filter(|_| opens).and_then(|inner| name_before(inner, "|}}"))
+        } else if opens && let Some(name) = rest.strip_prefix('{').and_then(|inner| name_before(inner, "|}}"))
         {
             text += &format!("{{{name}|");
             *rest = &rest[name.len() + 4..];
-        } else if let Some(name) = name_before(rest, "}").filter(|_| opens) {
+        } else if opens && let Some(name) = name_before(rest, "}") {
             if !NODE_PLACEHOLDERS.contains(&name) && !known.values.contains(&name) {
                 return Err(TemplateError::UnknownPlaceholder(name.to_owned()));
             }
             all.extend([Part::Text(std::mem::take(&mut text)), Part::Placeholder(name.to_owned())]);
             *rest = &rest[name.len() + 1..];
-        } else if let Some(name) = name_before(rest, "|").filter(|_| opens)
+        } else if opens
+            && let Some(name) = name_before(rest, "|")
             && let Some(over) = known.join_range(name)
         {
-            let split = rest[name.len() + 1..].split_once('|').filter(|_| !is_in_join);
+            if is_in_join {
+                return Err(TemplateError::BadJoin);
+            }
+            let split = rest[name.len() + 1..].split_once('|');
             let (separator, pattern) = split.ok_or(TemplateError::BadJoin)?;
             *rest = pattern;
             let (separator, pattern) = (separator.to_owned(), parts(rest, known, true)?);

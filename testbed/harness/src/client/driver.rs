@@ -124,7 +124,9 @@ impl<M: Clock> Driver<M> {
         let result = result.unwrap_or_else(|| Err(client.timed_out()));
         let error = result.as_ref().err().map(Failure::reason);
         records.borrow_mut().answers.add(client.latest_node(), operation.name(), error);
-        if let Some(reason) = error.filter(|_| operation.is_write()) {
+        if operation.is_write()
+            && let Some(reason) = error
+        {
             records.borrow_mut().written.last_failure = Some(reason.to_owned());
         }
         let outcome = Failure::outcome(result);

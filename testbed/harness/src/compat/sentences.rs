@@ -32,8 +32,10 @@ impl Fired {
     /// How often the situation was reached, or `None` if this entry is a fault.
     #[deprecated(note = "use `FaultLog::situations` of `RunResult::faults`")]
     pub fn situation_times(&self) -> Option<u64> {
-        let times = self.what.strip_suffix(" times").filter(|_| self.because == SITUATION)?;
-        times.parse().ok()
+        if self.because != SITUATION {
+            return None;
+        }
+        self.what.strip_suffix(" times")?.parse().ok()
     }
 }
 

@@ -64,7 +64,10 @@ pub(crate) fn earliest_end(spec: &RunSpec) -> Time {
         .and_then(|store| store.balance_every)
         .is_some_and(|every| Time::ZERO + every < spec.until);
     let may_end = !spec.has_overtime() && spec.sql.is_none() && spec.placement.is_none() && !balances;
-    let Some(tail) = spec.recovery.ends_after.filter(|_| may_end) else { return Time::FAR };
+    if !may_end {
+        return Time::FAR;
+    }
+    let Some(tail) = spec.recovery.ends_after else { return Time::FAR };
     // Each window of an expectation must begin. Only one that lasts to the end may be cut short.
     let bounds = spec.expectations.iter().flat_map(|expected| [expected.from, expected.until]);
     bounds.filter(|at| *at < spec.until).map(|at| at + tail).fold(spec.quiet_from + tail, Time::max)

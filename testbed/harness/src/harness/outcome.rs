@@ -40,10 +40,10 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let extent = nemesis.extent();
         faults.faults.splice(..0, nemesis.faults().iter().cloned());
         faults.faults.sort_by_key(|fault| fault.at);
-        let disks = (1..=spec.world.nodes)
-            .filter(|_| keep_disks)
-            .map(|node| world.disk_entries(NodeId(node)))
-            .collect();
+        let mut disks = Vec::new();
+        if keep_disks {
+            disks.extend((1..=spec.world.nodes).map(|node| world.disk_entries(NodeId(node))));
+        }
         // Drop the simulated nodes and disks first, because the history check can use a lot of memory.
         drop((system, nemesis, world));
         let is_whole = ending.is_none();
@@ -53,7 +53,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         for sample in loaded.iter_mut().chain([&mut last]) {
             sample.transactions.write_skews = records.counts.write_skews;
         }
-        let judged = loaded.filter(|_| spec.has_overtime_for_read_back()).unwrap_or(last);
+        let judged = if spec.has_overtime_for_read_back() { loaded.unwrap_or(last) } else { last };
         let mut ending = match (checked, expectations.unmet(&spec, &records.timings, &judged)) {
             (Ending::Passed, Some(violation)) => Ending::Violation(violation),
             (Ending::Passed, None) => last_verdict.unwrap_or(Ending::Passed),

@@ -50,7 +50,7 @@ impl Records {
     ) {
         let Some(place) = self.leases.iter().position(|lease| lease.holder == *holder) else { return };
         let is_granted = is_request && *outcome == Outcome::Ok(true.into());
-        let key = self.leases[place].key.as_u64().filter(|_| is_granted);
+        let key = if is_granted { self.leases[place].key.as_u64() } else { None };
         self.lock_holders.record_change(client, key.map(|key| key as u32));
         let is_free = match outcome {
             Outcome::Ok(answer) => *answer == !is_request,

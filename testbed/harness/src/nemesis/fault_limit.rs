@@ -80,7 +80,10 @@ impl FaultLimiter {
 
     /// Whether an action's effect on clocks fits the limit. If not, counts it as withheld.
     pub(super) fn admits_clock(&mut self, action: &Action) -> bool {
-        let Some(bound) = self.drift_bound.filter(|_| self.limits == Limits::Survivable) else { return true };
+        if self.limits != Limits::Survivable {
+            return true;
+        }
+        let Some(bound) = self.drift_bound else { return true };
         let fits = match action.kind.harm() {
             Harm::Drifts(by) => action.measure(by).abs() <= f64::from(bound),
             Harm::StopsIf(setting, word) => action.setting(setting) != word,

@@ -35,8 +35,10 @@ pub(crate) fn faults(action: &Action, clients: &[Vec<ClientId>]) -> Planned {
         Targets::Nodes(targets) => Struck::Nodes(nodes(targets)),
     };
     let mut faults = row.faults(struck, action);
-    for client in of_group(0).iter().filter(|_| kind == Kind::Pause) {
-        faults.push((Fault::ClientPause(ClientPause::new(*client)), None));
+    if kind == Kind::Pause {
+        for client in of_group(0).iter() {
+            faults.push((Fault::ClientPause(ClientPause::new(*client)), None));
+        }
     }
     faults
 }

@@ -62,8 +62,11 @@ impl FaultDetails {
         // A pattern names a file outside `/data` by its absolute path.
         let absolute = path.strip_prefix(sim::ROOT_LAYER).filter(|rest| rest.starts_with('/'));
         // An image's `/data` lies there too. Without an image, it is the top of the disk.
-        let files =
-            files.strip_prefix("/data/").filter(|_| !path.starts_with(sim::ROOT_LAYER)).unwrap_or(files);
+        let files = if path.starts_with(sim::ROOT_LAYER) {
+            files
+        } else {
+            files.strip_prefix("/data/").unwrap_or(files)
+        };
         glob::Pattern::new(files).is_ok_and(|pattern| pattern.matches(absolute.unwrap_or(path)))
     }
 }

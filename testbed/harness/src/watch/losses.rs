@@ -72,7 +72,9 @@ impl<R: Replica> LostWriteDetector<R> {
     fn persist(&mut self, token: Token, records: &[R::Record]) {
         let mut entries = records.iter().filter_map(JournalRecord::entry).map(|entry| entry.mark.index);
         let mut upto = Index::ZERO;
-        if let Some(first) = entries.next().filter(|_| self.is_chain) {
+        if self.is_chain
+            && let Some(first) = entries.next()
+        {
             self.truncate(first.prev());
             upto = entries.next_back().unwrap_or(first);
         }

@@ -167,8 +167,11 @@ impl<R: Replica> Watch<R> {
     /// Adds the checks of the [audit] that a spec names. Those of a log do not apply to a placed group.
     #[must_use]
     pub fn audited(self, spec: &RunSpec, profile: &Profile<R::Timer>) -> Self {
+        if spec.placement.is_some() {
+            return Self { audit: None, ..self };
+        }
         let audit = Audit::new(&spec.checks.monitors, profile, spec.world.nodes.into(), spec.founders());
-        Self { audit: audit.filter(|_| spec.placement.is_none()).map(RefCell::new), ..self }
+        Self { audit: audit.map(RefCell::new), ..self }
     }
 
     /// Makes the audit judge leases. `suspicion` is the shortest silence after which a follower suspects its leader.
@@ -256,8 +259,9 @@ impl<R: Replica> Watch<R> {
     /// Checks the report of a placed replica to its scheduler, if the run audits moves.
     pub fn reported(&self, report: &ReplicaReport) {
         let state = &mut *self.state.borrow_mut();
-        if let Some(Err(breach)) =
-            state.placement.as_ref().filter(|_| self.audits_moves).map(|it| it.reported(report))
+        if self.audits_moves
+            && let Some(placement) = &state.placement
+            && let Err(breach) = placement.reported(report)
         {
             self.report_violation(&mut state.finding, AuditCheck::ReplicaMoves.name(), breach);
         }

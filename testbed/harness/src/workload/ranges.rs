@@ -60,7 +60,7 @@ impl RangeRead {
             return None;
         }
         // A full page says nothing about the keys after its last.
-        let end = pairs.last().filter(|_| pairs.len() == self.limit).map(|(key, _)| key);
+        let end = if pairs.len() == self.limit { pairs.last().map(|(key, _)| key) } else { None };
         let covered =
             self.registers().into_iter().filter(|(name, _)| end.is_none_or(|end| !self.precedes(end, name)));
         let value =

@@ -114,10 +114,11 @@ impl Expander {
     /// Each command of the run outside the images, with the paths of the host.
     pub(crate) fn host_commands(&self) -> Vec<Command> {
         let on_host = |word: &String| self.project.host_path(word).display().to_string();
+        let mut operators = Vec::new();
         // An operator's command may be meant for an image.
-        let operators =
-            self.commands.operators.values().filter(|_| self.commands.containers().next().is_none());
-        let operators = Vec::from_iter(operators.map(|operator| &operator.command));
+        if self.commands.containers().next().is_none() {
+            operators.extend(self.commands.operators.values().map(|operator| &operator.command));
+        }
         let mut commands = Vec::new();
         for node in self.nodes() {
             let service = self.service(node);

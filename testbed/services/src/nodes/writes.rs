@@ -183,10 +183,12 @@ impl WriteLedger {
     pub(crate) fn sync_ends(&mut self, node: NodeId, file: u64) {
         self.nodes.entry(node).or_default().unsynced.retain(|write| {
             let is_synced = write.file == file && matches!(write.sync, SyncState::Began(_));
-            for (_, label) in write.samples.iter().skip(1).filter(|_| is_synced) {
-                self.values
-                    .entry(label.clone())
-                    .and_modify(|value| _ = value.synced.entry(node).or_insert(file));
+            if is_synced {
+                for (_, label) in write.samples.iter().skip(1) {
+                    self.values
+                        .entry(label.clone())
+                        .and_modify(|value| _ = value.synced.entry(node).or_insert(file));
+                }
             }
             !is_synced
         });

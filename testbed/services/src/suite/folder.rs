@@ -78,7 +78,10 @@ fn list(host: &Host, folder: &Path) -> Result<Vec<(Role, String)>, FolderError> 
     for (name, _) in host.resolve(folder).and_then(|folder| host.list(&folder)).map_err(unreadable)? {
         let path = folder.join(&name);
         let name = name.to_string_lossy().into_owned();
-        let Some(role) = Role::of(&name).filter(|_| host.is_file(&path)) else { continue };
+        let Some(role) = Role::of(&name) else { continue };
+        if !host.is_file(&path) {
+            continue;
+        }
         if !host.is_program(&path) {
             return Err(FolderError::NotExecutable(path));
         }

@@ -216,11 +216,11 @@ impl Session<'_> {
 
     async fn conclude(&self, is_complete: bool) {
         let suite = self.suite;
-        let after_any_end = suite.folder().steps(Role::Eventually);
-        let after_own_ends = suite.folder().steps(Role::Finally).filter(|_| is_complete);
-        for step in
-            after_any_end.chain(after_own_ends).cloned().chain(suite.steps("finally", &suite.spec.finally))
-        {
+        let mut steps = Vec::from_iter(suite.folder().steps(Role::Eventually).cloned());
+        if is_complete {
+            steps.extend(suite.folder().steps(Role::Finally).cloned());
+        }
+        for step in steps.into_iter().chain(suite.steps("finally", &suite.spec.finally)) {
             self.run_in_time(&step).await;
         }
     }

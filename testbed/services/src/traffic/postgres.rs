@@ -89,7 +89,10 @@ fn frame(bytes: &[u8]) -> Option<&[u8]> {
     // The messages of the start-up have no type before their length.
     let start = usize::from(*bytes.first()? != 0);
     let length = u32::from_be_bytes(*bytes[start..].first_chunk()?) as usize;
-    bytes.get(..start + length).filter(|_| length >= size_of::<u32>())
+    if length < size_of::<u32>() {
+        return None;
+    }
+    bytes.get(..start + length)
 }
 
 fn decode<M: Message>(frame: &[u8]) -> Option<M> {

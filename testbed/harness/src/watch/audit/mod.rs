@@ -114,7 +114,11 @@ impl<R: Replica> Audit<R> {
         let has_log = profile.failures.stable_storage && profile.log != LogShape::None;
         (!checks.is_empty()).then(|| Self {
             checks,
-            ledgers: (0..nodes).filter(|_| has_log).map(|_| Ledger::new(profile.log)).collect(),
+            ledgers: if has_log {
+                (0..nodes).map(|_| Ledger::new(profile.log)).collect()
+            } else {
+                Vec::new()
+            },
             commits: CommitHistory::new(founders),
             reads: ReadAudit::new(nodes),
             votes: VoteAudit::new(profile.log, nodes),
@@ -169,7 +173,9 @@ impl<R: Replica> Audit<R> {
     ) -> Option<Violation> {
         let holds_lease = self.reads.take_input(node) && replica.holds_lease();
         let mut backed = Ok(());
-        if let Some(leases) = self.leases.as_mut().filter(|_| view.role == Role::Leader) {
+        if view.role == Role::Leader
+            && let Some(leases) = &mut self.leases
+        {
             let now = now();
             leases.leads(now, node, replica.membership());
             if holds_lease {

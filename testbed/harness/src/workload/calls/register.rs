@@ -28,15 +28,20 @@ impl Workload<Call> for RegisterWorkload {
             Call::new("write", keys.new_value())
         } else {
             let to = keys.new_value();
-            let latest = keys.latest.get(&key).copied().filter(|_| rng.random_ratio(3, 4));
-            let from = latest.unwrap_or_else(|| rng.random_range(0..=to));
+            let from = match keys.latest.get(&key) {
+                Some(latest) if rng.random_ratio(3, 4) => *latest,
+                _ => rng.random_range(0..=to),
+            };
             Call::new("cas", [from, to])
         };
         Some(Call { key: key.into(), ..call })
     }
 
     fn written_keys(&self, call: &Call) -> Vec<WrittenKey> {
-        Vec::from_iter(call.key.as_u64().filter(|_| !call.is_read).map(WrittenKey::Number))
+        if call.is_read {
+            return Vec::new();
+        }
+        Vec::from_iter(call.key.as_u64().map(WrittenKey::Number))
     }
 
     fn read_of(&self, key: &WrittenKey) -> Option<Call> {

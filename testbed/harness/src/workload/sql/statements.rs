@@ -183,7 +183,7 @@ impl ProgramGenerator {
             Source::Transactions(transactions) => transactions,
         };
         let mut body = transactions.draw().0;
-        if let Some(retirement) = self.retirement.as_ref().filter(|_| !is_skipped) {
+        if !is_skipped && let Some(retirement) = &self.retirement {
             body.use_live_keys(retirement);
         }
         let steps = match body {

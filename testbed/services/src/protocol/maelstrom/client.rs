@@ -115,7 +115,8 @@ impl<'a> CallClient<'a> {
         if !is_error {
             deployment.report.borrow_mut().malformed_reply.get_or_insert_with(|| reason.clone());
         }
-        Err(RequestError { code: reply["code"].as_i64().filter(|_| is_error), reason })
+        let code = if is_error { reply["code"].as_i64() } else { None };
+        Err(RequestError { code, reason })
     }
 }
 

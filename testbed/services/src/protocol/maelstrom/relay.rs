@@ -109,9 +109,9 @@ impl Relay {
     async fn receive(&self) {
         loop {
             let (from, line) = self.network().receive(&self.mailbox).await;
-            match self.held.borrow_mut().as_mut().filter(|_| !self.asked.borrow().contains(&from)) {
-                Some(held) => held.push(line.to_vec()),
-                None => self.input.push(line.to_vec()),
+            match self.held.borrow_mut().as_mut() {
+                Some(held) if !self.asked.borrow().contains(&from) => held.push(line.to_vec()),
+                _ => self.input.push(line.to_vec()),
             }
         }
     }

@@ -50,7 +50,8 @@ pub(super) async fn perform(client: &mut CallClient<'_>, call: &Call) -> Reply {
 async fn plain(client: &mut CallClient<'_>, call: &Call) -> Reply {
     let given = [("key", &call.key), ("value", &call.value)].into_iter().filter(|(_, it)| !it.is_null());
     let body = given.map(|(name, it)| (name, it.clone())).collect();
-    client.ask(call.f, body, any("value").filter(|_| call.value.is_null())).await
+    let field = if call.value.is_null() { any("value") } else { None };
+    client.ask(call.f, body, field).await
 }
 
 fn any(name: &str) -> Option<ReplyField<'_>> {
