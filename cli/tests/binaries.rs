@@ -211,8 +211,8 @@ while True:
     for flags in ["", http] {
         let swept = dir.line(&format!("sweep q.toml --seeds 0..20 --max-failures 20 {flags}"));
         // A panic of a client would be this finding.
-        assert!(matches!(swept.code, 1 | 3) && !swept.err.contains("finding: assertion"), "{}", swept.err);
-        has(&swept.out, &["20 runs", "operation-answered", "`run --seed` says why"]);
+        assert!(!swept.err.contains("finding: assertion"), "{}", swept.err);
+        has(&swept.exits(2).out, &["20 runs", "operation-answered", "bad input:", "cannot use the answer"]);
     }
 }
 
