@@ -81,9 +81,9 @@ impl CodeUnderTest<'_> {
     fn spared(&self, bug: Bug) -> Option<String> {
         // Only a built-in bug says which code contains it (for example `raft` or `journal`). Assume that every run can
         // reach a bug from another crate.
-        let components = components(bug)?;
-        let is_spared = !components.clone().any(|component| self.has(component));
-        is_spared.then(|| format!("{bug} lives in {}", components.collect::<Vec<_>>().join(" and ")))
+        let components = bug.components();
+        let is_spared = !components.is_empty() && !components.iter().any(|component| self.has(component));
+        is_spared.then(|| format!("{bug} lives in {}", components.join(" and ")))
     }
 
     fn has(&self, component: &str) -> bool {
@@ -112,18 +112,6 @@ impl CodeUnderTest<'_> {
             }
         }
     }
-}
-
-/// The components that contain a built-in bug. Its description lists them before the colon.
-fn components(bug: Bug) -> Option<impl Iterator<Item = &'static str> + Clone> {
-    let (.., about) = Bug::ALL.iter().find(|(known, ..)| *known == bug)?;
-    Some(
-        about
-            .split_once(": ")
-            .expect("a bug's description should have the form `components: text`")
-            .0
-            .split(", "),
-    )
 }
 
 #[cfg(test)]
@@ -159,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn bug_descriptions_name_only_existing_components() {
+    fn bugs_name_only_existing_components() {
         let others = [
             "peers",
             "services",
@@ -177,9 +165,7 @@ mod tests {
             registry::ENGINES.iter().chain(&registry::protocols()).any(|known| known.name == component)
         };
         for (bug, ..) in Bug::ALL {
-            for component in
-                components(*bug).expect("a built-in bug's description should list the affected components")
-            {
+            for component in bug.components().iter().copied() {
                 assert!(others.contains(&component) || named(component), "{bug}: {component}");
             }
         }
