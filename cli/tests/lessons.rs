@@ -157,3 +157,13 @@ fn bad_scripts_are_refused_with_their_line_and_a_remedy() {
     assert!(refusal("play learn/lsm --picture script").contains("ends in .svg"));
     assert!(refusal("play @replays/vote-not-durable.json --picture a.svg").contains("use --report"));
 }
+
+#[test]
+fn code_of_an_error_matches_only_the_latest_statement() {
+    let dir = TestDir::new("lessons-error-code");
+    let failing = "database\nsql 1 \"SELECT * FROM missing\"\nexpect \"error 42P01\"\n";
+    dir.write("failing", failing);
+    steps(&dir, "failing", 0);
+    dir.write("passing", format!("{failing}sql 1 \"SELECT 1\"\nexpect \"error 42P01\"\n"));
+    steps(&dir, "passing", 1);
+}

@@ -117,14 +117,13 @@ impl<'a> Runner<'a> {
 
     /// Compares the result of the latest operation.
     fn expect(&mut self, answer: &str) -> CommandResult {
+        let bare = self.subject()?.bare_answer();
         let compared = self.subject()?.stage().recorder.with(|timeline| {
             let last = timeline.operations.last();
             let operation =
                 last.ok_or("no client has called an operation; a cluster needs check=linearizable")?;
             let (client, text, result) = (operation.client, &operation.text, operation.result());
-            // A value matches with or without its quotes, and an error by the words before its colon.
-            let forms = [&*result, result.trim_matches('"'), result.split(": ").next().unwrap_or_default()];
-            if forms.contains(&answer) {
+            if result == answer || bare.as_deref() == Some(answer) {
                 return Ok(());
             }
             if operation.returned.is_none() {

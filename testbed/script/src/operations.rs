@@ -5,7 +5,7 @@ use std::rc::Rc;
 
 use checker::{Budget, Verdict};
 use contract::kv::{Op, Ret};
-use contract::{ClientId, History, OpId, Outcome};
+use contract::{ClientId, EventKind, History, OpId, Outcome};
 use timeline::{Blame, Stage, Text};
 
 /// Records operations in a history and in a timeline. Each has the same number in both.
@@ -37,6 +37,15 @@ impl Operations {
             timeline.complete(at, client, shown, answer.clone().map(|answer| Rc::new(answer) as Text));
             self.history.complete(at, client, id, answer.map_or(Outcome::Unknown, Outcome::Ok));
         });
+    }
+
+    /// The value that the latest operation has read.
+    pub(crate) fn latest_value(&self) -> Option<String> {
+        let latest = self.history.events().iter().map(|event| event.op).max()?;
+        match &self.history.events().iter().rfind(|event| event.op == latest)?.kind {
+            EventKind::Return(Outcome::Ok(Ret::Value(value))) => value.as_ref().map(ToString::to_string),
+            _ => None,
+        }
     }
 
     /// Records a violation of linearizability.

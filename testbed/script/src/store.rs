@@ -262,6 +262,10 @@ impl Subject for Store {
         }
     }
 
+    fn bare_answer(&self) -> Option<String> {
+        self.operations.latest_value()
+    }
+
     fn judge(&self) {
         self.operations.judge(&self.stage);
     }

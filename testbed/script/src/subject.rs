@@ -28,6 +28,10 @@ pub(crate) trait Subject {
     fn has_narrator(&self) -> bool {
         false
     }
+    /// A shorter form of the latest operation's answer: a value without its quotes, or the code of an error.
+    fn bare_answer(&self) -> Option<String> {
+        None
+    }
     /// Records a violation that shows only in the whole run.
     fn judge(&self) {}
 }

@@ -72,6 +72,10 @@ impl Subject for ScriptCluster {
         true
     }
 
+    fn bare_answer(&self) -> Option<String> {
+        self.clients.as_ref()?.operations.latest_value()
+    }
+
     fn judge(&self) {
         self.clients.iter().for_each(|clients| clients.operations.judge(&self.stage));
     }

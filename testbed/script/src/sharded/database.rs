@@ -24,12 +24,17 @@ const WAITS_MAX: usize = 60;
 /// The rows of a result, or else its tag or its error.
 type Answer = Result<Vec<String>, String>;
 
+/// The code of a statement's error, once it has failed.
+type ErrorSlot = Rc<Cell<Option<&'static str>>>;
+
 struct SqlDatabase {
     store: ShardedStore,
     /// A statement takes its session out while it runs.
     sessions: BTreeMap<ClientId, Rc<Cell<Option<Session>>>>,
     /// The label and the query of each row of the figures.
     watches: Vec<(String, String)>,
+    /// That of the script's latest statement.
+    latest_error: ErrorSlot,
 }
 
 pub(crate) fn start_database(bugs: Bugs, options: Options<'_>) -> CommandResult<Box<dyn Subject>> {
@@ -38,7 +43,12 @@ pub(crate) fn start_database(bugs: Bugs, options: Options<'_>) -> CommandResult<
     let mut store = ShardedStore::new("sql", 1, founding, Isolation::Serializable, bugs);
     // The keys of SQL are binary, so the requests would tell a reader nothing.
     store.records_messages = false;
-    Ok(Box::new(SqlDatabase { store, sessions: BTreeMap::new(), watches: Vec::new() }))
+    Ok(Box::new(SqlDatabase {
+        store,
+        sessions: BTreeMap::new(),
+        watches: Vec::new(),
+        latest_error: Rc::default(),
+    }))
 }
 
 fn answer_of(outcome: &Outcome) -> Answer {
@@ -53,13 +63,19 @@ fn answer_of(outcome: &Outcome) -> Answer {
 }
 
 impl SqlDatabase {
-    fn statement(&mut self, client: ClientId, text: String) -> impl Future<Output = Answer> + use<> {
+    fn statement(
+        &mut self,
+        client: ClientId,
+        text: String,
+        code: ErrorSlot,
+    ) -> impl Future<Output = Answer> + use<> {
         let (database, slot) =
             (self.store.database(client), Rc::clone(self.sessions.entry(client).or_default()));
         async move {
             let mut session = slot.take().unwrap_or_else(|| Session::new(database, Settings::default()));
             let result = session.execute(&text, &[]).await;
             slot.set(Some(session));
+            code.set(result.as_ref().err().map(|error| error.state.code()));
             answer_of(&result.map_err(|error| format!("error {}: {error}", error.state.code()))?)
         }
     }
@@ -84,7 +100,8 @@ impl Subject for SqlDatabase {
         match (name, &words(arguments)[..]) {
             ("sql", [who, text]) => {
                 let who = client(who)?;
-                let statement = self.statement(who, text.clone());
+                self.latest_error = Rc::default();
+                let statement = self.statement(who, text.clone(), Rc::clone(&self.latest_error));
                 let work = async {
                     match statement.await {
                         Ok(rows) if rows.is_empty() => "no rows".to_owned(),
@@ -101,10 +118,14 @@ impl Subject for SqlDatabase {
         Ok(String::new())
     }
 
+    fn bare_answer(&self) -> Option<String> {
+        self.latest_error.get().map(|code| format!("error {code}"))
+    }
+
     fn figure(&mut self) -> Figure {
         let watches = (0..).step_by(2).zip(self.watches.clone());
         let row = |(colour, (label, query)): (u64, (String, String))| {
-            let statement = self.statement(WATCHER, query);
+            let statement = self.statement(WATCHER, query, Rc::default());
             let answer = self.store.spawn(WATCHER, statement);
             self.wait_until(|_| answer.borrow().is_some());
             let answer = answer.take().unwrap_or_else(|| Err("no answer".to_owned()));
