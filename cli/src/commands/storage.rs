@@ -102,8 +102,7 @@ pub(crate) fn verify(args: &VerifyArgs, term: &Terminal) -> Result<Exit, Problem
         let (kind, StoreReport { condition, details }) = match subject {
             Subject::Store(kind) => (kind.name(), verify_copy(&path, kind)?),
             Subject::DamagedFolder(error) => {
-                let (text, place) = (error.to_string(), format!("{}: ", path.display()));
-                let details = vec![text.strip_prefix(&place).unwrap_or(&text).to_owned()];
+                let details = vec![error.without_folder()];
                 let kind = if LocalDatabase::is_in(&path) { "database" } else { "server's folder" };
                 (kind, StoreReport { condition: StoreCondition::Damaged, details })
             }

@@ -63,7 +63,7 @@ pub enum ServerError {
         damage: FolderDamage,
     },
     /// A file is not as it was when the folder was closed cleanly.
-    #[error("{}: {path} {change} after the folder was closed", folder.display())]
+    #[error("{}: {}", folder.display(), self.without_folder())]
     BrokenSeal {
         /// The folder.
         folder: PathBuf,
@@ -73,7 +73,7 @@ pub enum ServerError {
         change: &'static str,
     },
     /// A segment of the journal ends too early.
-    #[error("{}: {path} has lost its last records: {evidence}", folder.display())]
+    #[error("{}: {}", folder.display(), self.without_folder())]
     LostRecords {
         /// The folder.
         folder: PathBuf,
@@ -123,6 +123,18 @@ pub enum ServerError {
 impl ServerError {
     pub(crate) fn storage<E: Into<HostError>>(folder: impl Into<PathBuf>) -> impl FnOnce(E) -> Self {
         |cause| Self::Storage { folder: folder.into(), cause: cause.into() }
+    }
+
+    /// The damage to a folder, without that folder's path. Any other error is given whole.
+    pub fn without_folder(&self) -> String {
+        match self {
+            Self::Incomplete { damage, .. } => damage.to_string(),
+            Self::BrokenSeal { path, change, .. } => format!("{path} {change} after the folder was closed"),
+            Self::LostRecords { path, evidence, .. } => {
+                format!("{path} has lost its last records: {evidence}")
+            }
+            _ => self.to_string(),
+        }
     }
 
     /// What to do about it.
