@@ -114,14 +114,14 @@ fn check_one(protocol: &str, later_versions: &[String], node: &TomlValue<'_>, pr
         );
         return;
     }
-    // The protocol's error message has no source position, so look for the option that caused the error. Blame an
-    // option if the message starts with its key, or if that option alone causes the same error.
-    let is_culprit = |key: &Spanned<DeString<'_>>, value: &TomlValue<'_>| {
-        let alone = DeValue::Table([(key.clone(), value.clone())].into_iter().collect());
-        message.starts_with(&format!("{}:", key.get_ref()))
-            || error_of(&Spanned::new(value.span(), alone)).is_some_and(|error| error == message)
+    // The protocol's error has no position. So blame an option that causes it alone, or else one that it needs.
+    let has_same_error = |options: Vec<(&Spanned<DeString<'_>>, &TomlValue<'_>)>| {
+        let options = options.into_iter().map(|(key, value)| (key.clone(), value.clone())).collect();
+        error_of(&Spanned::new(node.span(), DeValue::Table(options))).is_some_and(|error| error == message)
     };
-    let culprit = table.iter().find(|(key, value)| is_culprit(key, value));
+    let alone = table.iter().find(|option| has_same_error(vec![*option]));
+    let others = |key| table.iter().filter(|(other, _)| *other != key).collect();
+    let culprit = alone.or_else(|| table.iter().find(|(key, _)| !has_same_error(others(*key))));
     problems.add::<()>(culprit.map_or(node.span(), |(_, value)| value.span()), message);
 }
 
