@@ -30,7 +30,7 @@ use crate::stats::{CrashReport, WorldStats};
 use crate::tap::{Sight, Tap};
 use crate::task::{BoxedTask, TaskExecutor};
 use crate::timer::Timers;
-use crate::trace::{TraceSink, TraceWriter};
+use crate::trace::{TASK_VERB, TraceSink, TraceWriter};
 use crate::world::FlushCallback;
 
 /// A node or a client. Nodes are indexed first, then clients.
@@ -356,7 +356,7 @@ impl KernelState {
     fn task_runs(&mut self, endpoint: u32, number: u32) {
         self.acting = Some(endpoint);
         self.digest.event(DigestEventKind::Task, [self.now.0, self.code(endpoint), number.into()]);
-        self.trace(|state, line| write!(line, "run {} task {number}", state.address(endpoint)));
+        self.trace(|state, line| write!(line, "{TASK_VERB} {} task {number}", state.address(endpoint)));
     }
 
     #[inline]

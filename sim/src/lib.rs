@@ -213,6 +213,7 @@ pub use platter::Platter;
 pub use sleep::Sleep;
 pub use stats::{CrashReport, DiskActivity, WorldStats};
 pub use tap::{Describer, Inspector, Sight, Tap};
+pub use trace::traced_task;
 pub use world::{Event, World};
 
 /// Deprecated name of [`CrashStates`].

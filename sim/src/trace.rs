@@ -7,6 +7,17 @@ use contract::Time;
 /// Where a trace goes, line by line.
 pub(crate) type TraceSink = Box<dyn FnMut(&str)>;
 
+/// The second field of the line of a task's turn.
+pub(crate) const TASK_VERB: &str = "run";
+
+/// The task whose turn a line of a trace records, such as `n2 task 1`.
+///
+/// The format of traces is frozen, because replays store their hashes. A line has a time, a verb and the rest.
+pub fn traced_task(line: &str) -> Option<&str> {
+    let mut fields = line.splitn(3, ' ').skip(1);
+    if fields.next()? == TASK_VERB { fields.next() } else { None }
+}
+
 pub(crate) struct TraceWriter {
     sink: TraceSink,
     line: String,

@@ -101,7 +101,7 @@ fn trace(spec: &RunSpec) -> Vec<String> {
 fn parting(first: &[String], second: &[String]) -> Option<Divergence> {
     let index = (0..first.len().max(second.len())).find(|index| first.get(*index) != second.get(*index))?;
     let lines = [first, second].map(|lines| lines.get(index).map_or("the end", String::as_str).to_owned());
-    let task = first[..index].iter().rev().find_map(|line| line.split_once(' ')?.1.strip_prefix("run "));
+    let task = first[..index].iter().rev().find_map(|line| sim::traced_task(line));
     Some(Divergence { event: index + 1, lines, task: task.map(str::to_owned) })
 }
 
