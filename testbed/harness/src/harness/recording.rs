@@ -45,9 +45,7 @@ impl RunSpec {
 impl RunResult {
     /// Returns the history of the kind given by [`RunSpec::recorded`].
     pub fn recording(&self, of: Recorded) -> Recording {
-        let of_maelstrom = self.guests.as_ref().and_then(|guests| guests.maelstrom.as_ref());
-        let calls = of_maelstrom.map(|it| &it.history).or(self.calls.as_deref());
-        calls.cloned().unwrap_or_else(|| recording(of, &self.history, &self.transactions))
+        self.calls.as_deref().cloned().unwrap_or_else(|| recording(of, &self.history, &self.transactions))
     }
 }
 

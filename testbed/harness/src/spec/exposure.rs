@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use sim::code::CodePlace;
 
 use super::plan::{Kind, origin};
-use super::{CommandSpec, RunSpec};
+use super::{RunSpec, SystemSpec};
 
 /// The keys of a fault that a released [`Action`](super::plan::Action) has no field for.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,18 +75,14 @@ impl FaultDetails {
 #[derive(Clone, Debug)]
 pub struct Exposure {
     nodes: u16,
-    commands: Option<Box<CommandSpec>>,
+    system: SystemSpec,
     details: BTreeMap<String, FaultDetails>,
 }
 
 impl Exposure {
     /// The exposure of a run's nodes.
     pub fn of(spec: &RunSpec) -> Self {
-        Self {
-            nodes: spec.world.nodes,
-            commands: spec.system.commands.clone(),
-            details: spec.fault_details.clone(),
-        }
+        Self { nodes: spec.world.nodes, system: spec.system.clone(), details: spec.fault_details.clone() }
     }
 
     /// The nodes that a fault with this name may strike, in order.
@@ -94,7 +90,7 @@ impl Exposure {
         let details = self.details(name).cloned().unwrap_or_default();
         let mut nodes = Vec::from_iter((1..=self.nodes).map(NodeId));
         nodes.retain(|node| details.among.as_ref().is_none_or(|among| among.contains(node)));
-        nodes.retain(|node| !self.commands.as_ref().is_some_and(|it| it.spares(*node, kind, &details)));
+        nodes.retain(|node| !self.system.layout().spares(*node, kind, &details));
         nodes
     }
 

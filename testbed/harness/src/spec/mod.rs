@@ -3,29 +3,24 @@
 //! A spec is plain data, and it fully determines a run. Only the world's draws (keyed by the same seed) and the times of
 //! state-aware faults are decided at run time. Replays of format 3 hold a spec as JSON, so a new field needs a default
 //! that leaves old runs unchanged.
+//!
+//! Each kind of system has its own part: `built_in/`, `services/`, and the names and options in [`SystemSpec`] for Rust
+//! programs. [`RunSpec`] is released, so it keeps some older settings of single kinds. Add no further one to it.
 
 pub mod arrivals;
-mod commands;
-mod containers;
-mod engine;
+mod built_in;
 mod exposure;
 mod keys;
-mod layout;
-mod maelstrom;
-mod placement;
 pub mod plan;
-pub mod protocols;
 mod read_back;
 mod recovery;
 pub mod saved;
 mod schedule;
 mod services;
-mod shelf;
 mod sql;
-mod test;
+mod system;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -35,25 +30,24 @@ use serde::{Deserialize, Serialize};
 use sim::code::BusyLoop;
 use sim::config::{WorldConfig, WorldSettings};
 
-pub use self::commands::{ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
-pub use self::containers::{ContainerSpec, VolumeSource, VolumeSpec};
-pub use self::engine::EngineSpec;
+pub use self::built_in::{EngineSpec, PlacementSpec, ServiceKind};
 pub use self::exposure::{Exposure, FaultDetails, StallPlaces};
 pub use self::keys::{KeyAccess, KeyDistribution};
-pub use self::maelstrom::{MaelstromSpec, MaelstromWorkload, Topology};
-pub use self::placement::PlacementSpec;
 use self::plan::{
     Branch, Cause, Checks, ClientGroups, Limits, PlannedFault, Predicate, TransactionPlan, Trigger,
     WorkloadPlan,
 };
-pub use self::protocols::ClientProtocol;
 pub use self::read_back::ReadBackSpec;
 pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
-pub use self::services::{ExitPolicy, HookSpec, OperatorSpec, Probe, ServiceSpec, SignalName, SparedPart};
-pub use self::shelf::ShelfSpec;
+pub use self::services::{
+    ClientProtocol, ClientSpec, CommandSpec, ContainerSpec, ExitPolicy, HookSpec, HttpRequest, MaelstromSpec,
+    MaelstromWorkload, NodeCommands, OperatorSpec, OutputPatterns, Probe, ServiceSpec, ShelfSpec, SignalName,
+    SparedPart, TestSpec, Topology, VolumeSource, VolumeSpec, protocols,
+};
 pub use self::sql::SqlSpec;
-pub use self::test::TestSpec;
+use self::system::Layout;
+pub use self::system::SystemSpec;
 use crate::measure::Expectation;
 
 /// The usual warm-up is a quarter of the run, but at most this long.
@@ -178,72 +172,8 @@ pub struct RunSpec {
     pub(crate) load_start: Time,
 }
 
-/// The protocol or the program that the nodes run.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct SystemSpec {
-    /// The registered name of the protocol, or of the program's first version.
-    pub name: String,
-    /// The registered names of the program's later versions, in order of upgrade.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub later_versions: Vec<String>,
-    /// The system's own options.
-    pub options: serde_json::Value,
-    /// The commands, if the nodes run unmodified programs. The options are then placeholders.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub commands: Option<Box<CommandSpec>>,
-    /// The service that a protocol replicates, unless the run has transactions.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub service: ServiceKind,
-}
-
-/// A key-value service.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-#[non_exhaustive]
-pub enum ServiceKind {
-    /// A command is one operation. The planted bugs of the service are here.
-    #[default]
-    Kv,
-    /// A command has several operations, as on real servers.
-    Multi,
-}
-
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
-}
-
-impl SystemSpec {
-    /// A system with one version.
-    pub fn new(name: impl Into<String>, options: serde_json::Value) -> Self {
-        Self {
-            name: name.into(),
-            later_versions: Vec::new(),
-            options,
-            commands: None,
-            service: ServiceKind::Kv,
-        }
-    }
-
-    /// The names of all versions, the first one first.
-    pub fn names(&self) -> impl Iterator<Item = &str> {
-        [&self.name].into_iter().chain(&self.later_versions).map(String::as_str)
-    }
-}
-
-impl fmt::Display for SystemSpec {
-    /// Lists the names of all versions or of all services, or names the program of a command.
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(commands) = self.commands.as_ref().filter(|it| it.usual.versions.is_empty()) {
-            let services = commands.services.iter().map(|service| service.name.as_str());
-            let names = Vec::from_iter(services.chain(commands.test.as_ref().map(|_| TestSpec::NAME)));
-            return f.write_str(&names.join(", "));
-        }
-        let program =
-            self.commands.as_ref().and_then(|it| it.usual.versions.first()?.split_whitespace().next());
-        f.write_str(program.and_then(|path| path.rsplit('/').next()).unwrap_or(&self.name))?;
-        self.later_versions.iter().try_for_each(|version| write!(f, ", {version}"))
-    }
 }
 
 impl RunSpec {
@@ -341,11 +271,6 @@ impl RunSpec {
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
     pub fn has_overtime(&self) -> bool {
         self.read_back.at_end || self.call_model().is_some() || self.has_start_up()
-    }
-
-    /// Whether the load waits for services to become ready, or for a test's first commands.
-    pub fn has_start_up(&self) -> bool {
-        self.system.commands.as_ref().is_some_and(|it| !it.services.is_empty() || it.test.is_some())
     }
 
     /// The spec in the time of a run whose load starts at `start`.

@@ -88,8 +88,7 @@ impl Protocol for Lines {
     fn run_client(self: Rc<Self>, driver: Driver) -> LocalBoxFuture<'static, ()> {
         Box::pin(async move {
             let Driver { spec, me, records, .. } = &driver;
-            if let Some(model) = self.model {
-                records.borrow_mut().set_call_model(model);
+            if self.model.is_some() {
                 let context = CallContext { spec: Rc::clone(spec), me: *me, keys: Rc::clone(&self.keys) };
                 self.run(&driver, context.workload()).await;
             } else {

@@ -113,6 +113,9 @@ fn supervise(
         }
         if let Some(protocol) = &protocol {
             add_clients(bed, spec, Rc::clone(protocol));
+            if let Some(model) = spec.call_model() {
+                records.borrow_mut().set_call_model(model);
+            }
         }
         if let Some(model) = commands.test.as_ref().and_then(|test| AnyModel::named(test.history.as_ref()?)) {
             records.borrow_mut().set_call_model(model);

@@ -35,7 +35,8 @@ impl RunSpec {
     /// Whether the clients, their workloads and their servers agree on the use of SQL. Those of a scenario always do.
     pub fn agrees_on_sql(&self) -> bool {
         let mut kinds = self.workloads.iter().map(|workload| workload.kind.as_str());
-        let speaks_sql = self.wire_protocol().map(|protocol| protocol == ClientProtocol::Postgres);
+        let speaks_sql =
+            self.system.layout().wire_protocol().map(|protocol| protocol == ClientProtocol::Postgres);
         match (&self.sql, &self.transactions) {
             (None, _) => speaks_sql != Some(true) && !kinds.any(SqlSpec::owns),
             (Some(_), None) => false,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use checker::formats::Recording;
 use checker::models::AnyModel;
 use checker::rules::{Flaw, OutcomeCounts, SetStatistics, overlooked_by_maelstrom};
 use checker::{Budget, Consistency};
@@ -14,7 +15,7 @@ use harness::spec::{MaelstromSpec, MaelstromWorkload};
 
 /// Ends the history, and gathers the run's figures.
 pub(super) fn figures(maelstrom: &Maelstrom, model: AnyModel, records: &mut Records) -> MaelstromReport {
-    let history = records.take_calls(model);
+    let history = Recording::clone(&records.finish_calls(model));
     let has_set = matches!(maelstrom.workload, Some(MaelstromWorkload::Broadcast | MaelstromWorkload::GSet));
     let [of_clients, of_servers] = maelstrom.network.counts.get();
     let set = has_set.then(|| SetStatistics::of(&history));

@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use super::plan::Kind;
-use super::{ContainerSpec, FaultDetails, NodeCommands};
+use super::{ContainerSpec, NodeCommands};
+use crate::spec::FaultDetails;
+use crate::spec::plan::Kind;
 
 /// Nodes that have one name, and start together.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -7,7 +7,7 @@ use checker::models::AnyModel;
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
-use super::RunSpec;
+use crate::spec::RunSpec;
 
 /// The settings of Maelstrom's workloads, beyond those of any workload.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

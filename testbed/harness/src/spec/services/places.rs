@@ -5,8 +5,9 @@
 use contract::{Membership, NodeId};
 use timeline::NodeNames;
 
-use super::plan::Kind;
-use super::{ClientProtocol, CommandSpec, FaultDetails, RunSpec, ServiceSpec, TestSpec};
+use super::{ClientProtocol, CommandSpec, ServiceSpec, TestSpec};
+use crate::spec::plan::Kind;
+use crate::spec::{FaultDetails, Layout, RunSpec};
 
 impl CommandSpec {
     /// Each service with its nodes.
@@ -37,16 +38,6 @@ impl CommandSpec {
         self.test.as_ref().map(|test| test.node).or_else(last_replica).map(|node| node.0)
     }
 
-    /// Whether a fault of this kind leaves a node alone.
-    pub(super) fn spares(&self, node: NodeId, kind: Kind, details: &FaultDetails) -> bool {
-        match self.test_on(node) {
-            // An operator's command may run there, but no fault is wasted on a machine that runs nothing.
-            Some(test) if test.is_idle() && !details.is_of_operator(kind) => true,
-            Some(test) => test.is_spared && !kind.is_of_network(),
-            None => self.replica(node).is_some_and(|(service, _)| service.is_spared_from(kind, details)),
-        }
-    }
-
     /// The names of the nodes.
     pub fn node_names(&self) -> NodeNames {
         let name = |node: NodeId| match (self.replica(node), self.test_on(node)) {
@@ -64,50 +55,64 @@ impl CommandSpec {
     }
 }
 
-impl RunSpec {
-    /// The names of the nodes.
-    pub fn node_names(&self) -> NodeNames {
-        self.system.commands.as_ref().map(|commands| commands.node_names()).unwrap_or_default()
+impl Layout for CommandSpec {
+    fn names(&self) -> NodeNames {
+        self.node_names()
     }
 
-    /// The wire protocol of the clients. `None` if the system brings clients of its own.
-    pub(crate) fn wire_protocol(&self) -> Option<ClientProtocol> {
-        self.system.commands.as_ref().map(|commands| commands.client.speaks)
-    }
-
-    pub(crate) fn speaks(&self, protocol: ClientProtocol) -> bool {
-        self.wire_protocol() == Some(protocol)
-    }
-
-    /// The nodes that clients talk to, in order.
-    pub fn served_nodes(&self) -> Vec<NodeId> {
-        let Some(commands) = &self.system.commands else {
-            return (1..=self.world.nodes).map(NodeId).collect();
+    fn title(&self, versions: &[&str]) -> String {
+        let Some(command) = self.usual.versions.first() else {
+            let services = self.services.iter().map(|service| service.name.as_str());
+            return Vec::from_iter(services.chain(self.test.as_ref().map(|_| TestSpec::NAME))).join(", ");
         };
-        let named = commands.client.service.as_deref().and_then(|name| commands.nodes_of(name));
-        named.unwrap_or_else(|| commands.peers(NodeId(1), self.world.nodes))
+        let mut names = versions.to_vec();
+        if let Some(program) = command.split_whitespace().next().and_then(|path| path.rsplit('/').next()) {
+            names[0] = program;
+        }
+        names.join(", ")
     }
 
-    /// The groups of nodes that hold the same data. Each must keep a quorum of its disks.
-    pub(crate) fn replica_groups(&self) -> Vec<Membership> {
-        let Some(commands) = self.system.commands.as_ref().filter(|it| it.fixed_nodes().is_some()) else {
-            return vec![self.founders()];
-        };
+    fn has_start_up(&self) -> bool {
+        !self.services.is_empty() || self.test.is_some()
+    }
+
+    fn wire_protocol(&self) -> Option<ClientProtocol> {
+        Some(self.client.speaks)
+    }
+
+    fn served_nodes(&self, all: u16) -> Vec<NodeId> {
+        let named = self.client.service.as_deref().and_then(|name| self.nodes_of(name));
+        named.unwrap_or_else(|| self.peers(NodeId(1), all))
+    }
+
+    fn replica_groups(&self, all: u16) -> Option<Vec<Membership>> {
+        // A plain `[cluster]` is one group.
+        self.fixed_nodes()?;
         let mut groups = Vec::new();
-        for node in (1..=self.world.nodes).map(NodeId) {
-            let is_alone = match commands.replica(node) {
+        for node in (1..=all).map(NodeId) {
+            let is_alone = match self.replica(node) {
                 Some((service, _)) => !service.is_replicated,
-                None => commands.test_on(node).is_some(),
+                None => self.test_on(node).is_some(),
             };
-            let group =
-                Membership::of(if is_alone { vec![node] } else { commands.peers(node, self.world.nodes) });
+            let group = Membership::of(if is_alone { vec![node] } else { self.peers(node, all) });
             if !groups.contains(&group) {
                 groups.push(group);
             }
         }
-        groups
+        Some(groups)
     }
 
+    fn spares(&self, node: NodeId, kind: Kind, details: &FaultDetails) -> bool {
+        match self.test_on(node) {
+            // An operator's command may run there, but no fault is wasted on a machine that runs nothing.
+            Some(test) if test.is_idle() && !details.is_of_operator(kind) => true,
+            Some(test) => test.is_spared && !kind.is_of_network(),
+            None => self.replica(node).is_some_and(|(service, _)| service.is_spared_from(kind, details)),
+        }
+    }
+}
+
+impl RunSpec {
     /// Whether the services, the test and the operators fit the rest of the spec. Those of a scenario always do.
     pub fn agrees_on_services(&self) -> bool {
         let mut operators = self.fault_details.values().filter_map(|details| details.operator.as_ref());

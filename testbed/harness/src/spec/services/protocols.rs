@@ -67,9 +67,9 @@ define_protocols! {
     /// Lines of JSON, to a client's command or else to the node's own.
     #[default]
     Lines "lines", has_port: false, Operations::ANY;
-    /// PostgreSQL's protocol, with the sessions of [`RunSpec::sql`](super::RunSpec::sql).
+    /// PostgreSQL's protocol, with the sessions of [`RunSpec::sql`](crate::RunSpec::sql).
     Postgres "postgres", has_port: true, Operations::ANY;
-    /// Maelstrom's messages, with the settings of [`RunSpec::maelstrom`](super::RunSpec::maelstrom).
+    /// Maelstrom's messages, with the settings of [`RunSpec::maelstrom`](crate::RunSpec::maelstrom).
     Maelstrom "maelstrom", has_port: false, Operations::ANY;
 }
 
