@@ -263,12 +263,10 @@ impl BadHistory {
 
     /// What is wrong, without the location.
     pub(crate) fn message(&self) -> String {
-        let text = match &self.error {
+        match &self.error {
             FormatError::Io { source, .. } => source.to_string(),
-            error => error.to_string(),
-        };
-        let location = self.error.line().map_or(String::new(), |line| format!("line {line}: "));
-        text.strip_prefix(&location).unwrap_or(&text).to_owned()
+            error => error.without_line(),
+        }
     }
 
     /// The byte range of a line, if it can be shown.

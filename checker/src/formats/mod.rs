@@ -49,7 +49,7 @@ use crate::weak::{Consistency, WeakError};
 #[derive(Debug, thiserror::Error)]
 pub enum FormatError {
     /// A line is not in the format, or is not an operation or answer of the model.
-    #[error("line {line}: {what}")]
+    #[error("line {line}: {}", self.without_line())]
     Line {
         /// Which line.
         line: usize,
@@ -57,7 +57,7 @@ pub enum FormatError {
         what: Expected,
     },
     /// A process returned from an operation that it had not invoked.
-    #[error("line {line}: process {process} returns, but has invoked nothing")]
+    #[error("line {line}: {}", self.without_line())]
     NotInvoked {
         /// Which line.
         line: usize,
@@ -65,7 +65,7 @@ pub enum FormatError {
         process: u64,
     },
     /// A process returned from an operation that had returned before.
-    #[error("line {line}: an operation of process {process} returns twice, first in line {first}")]
+    #[error("line {line}: {}", self.without_line())]
     ReturnsTwice {
         /// Which line.
         line: usize,
@@ -75,7 +75,7 @@ pub enum FormatError {
         first: usize,
     },
     /// A process invoked an operation before it had returned from another.
-    #[error("line {line}: process {process} invokes an operation, but the one in line {open} is still open")]
+    #[error("line {line}: {}", self.without_line())]
     StillOpen {
         /// Which line.
         line: usize,
@@ -85,7 +85,7 @@ pub enum FormatError {
         open: usize,
     },
     /// A return names another operation than the one that its process waits for.
-    #[error("line {line}: operation {id} returns to process {process}, which waits for operation {open}")]
+    #[error("line {line}: {}", self.without_line())]
     OtherOperation {
         /// Which line.
         line: usize,
@@ -97,7 +97,7 @@ pub enum FormatError {
         open: u64,
     },
     /// Two operations have one number.
-    #[error("line {line}: operation {id} is invoked a second time")]
+    #[error("line {line}: {}", self.without_line())]
     InvokedTwice {
         /// Which line.
         line: usize,
@@ -105,22 +105,19 @@ pub enum FormatError {
         id: u64,
     },
     /// Time ran backwards.
-    #[error("line {line}: the time is earlier than that of the previous event")]
+    #[error("line {line}: {}", self.without_line())]
     Backwards {
         /// Which line.
         line: usize,
     },
     /// There are more processes than client ids.
-    #[error("line {line}: more than 65 536 processes")]
+    #[error("line {line}: {}", self.without_line())]
     TooManyProcesses {
         /// Which line.
         line: usize,
     },
     /// A value is written to the same key twice, so it cannot identify a version.
-    #[error(
-        "line {line}: {value} is written to {key} again, first in line {first}: each value must be written \
-         once per key"
-    )]
+    #[error("line {line}: {}", self.without_line())]
     WrittenTwice {
         /// Where the second transaction was invoked.
         line: usize,
@@ -177,6 +174,30 @@ pub enum FormatError {
 }
 
 impl FormatError {
+    /// What is wrong, without the [line](Self::line).
+    pub fn without_line(&self) -> String {
+        match self {
+            Self::Line { what, .. } => what.to_string(),
+            Self::NotInvoked { process, .. } => format!("process {process} returns, but has invoked nothing"),
+            Self::ReturnsTwice { process, first, .. } => {
+                format!("an operation of process {process} returns twice, first in line {first}")
+            }
+            Self::StillOpen { process, open, .. } => {
+                format!("process {process} invokes an operation, but the one in line {open} is still open")
+            }
+            Self::OtherOperation { process, id, open, .. } => {
+                format!("operation {id} returns to process {process}, which waits for operation {open}")
+            }
+            Self::InvokedTwice { id, .. } => format!("operation {id} is invoked a second time"),
+            Self::Backwards { .. } => "the time is earlier than that of the previous event".to_owned(),
+            Self::TooManyProcesses { .. } => "more than 65 536 processes".to_owned(),
+            Self::WrittenTwice { key, value, first, .. } => format!(
+                "{value} is written to {key} again, first in line {first}: each value must be written once per key"
+            ),
+            _ => self.to_string(),
+        }
+    }
+
     /// The line of the error, if it has one.
     pub fn line(&self) -> Option<usize> {
         match self {

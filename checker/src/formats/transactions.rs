@@ -250,8 +250,8 @@ impl Recording {
             let involved = anomaly.transactions.iter().map(|number| lines[*number as usize]);
             InitialValues::of(self).check_reads(self, &involved.collect(), question.level)?;
         }
-        for anomaly in decision.anomalies_mut() {
-            anomaly.sentence = names.with_names(&anomaly.sentence);
+        for text in decision.texts_mut() {
+            *text = names.with_names(text);
         }
         let Decision { report, undecided, exhausted, .. } = decision.clone();
         let ended = |outcome| transactions.iter().filter(|t| t.outcome == outcome).count();

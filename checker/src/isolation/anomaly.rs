@@ -96,6 +96,19 @@ impl fmt::Display for Anomaly {
     }
 }
 
+/// An anomaly with the clauses of its sentence: one for each step of a cycle.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct Finding {
+    pub(super) anomaly: Anomaly,
+    pub(super) clauses: Vec<String>,
+}
+
+impl Finding {
+    pub(super) fn new(kind: AnomalyKind, order: Order, transactions: Vec<u32>, clauses: Vec<String>) -> Self {
+        Self { anomaly: Anomaly { kind, order, transactions, sentence: clauses.join("; ") }, clauses }
+    }
+}
+
 /// The anomalies found in a history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
@@ -104,6 +117,12 @@ pub struct Report {
 }
 
 impl Report {
+    pub(super) fn of(findings: &[Finding]) -> Self {
+        let mut report = Self { anomalies: findings.iter().map(|finding| finding.anomaly.clone()).collect() };
+        report.sort();
+        report
+    }
+
     /// Sorts the anomalies, the most severe first.
     pub(super) fn sort(&mut self) {
         self.anomalies.sort_by_key(|anomaly| (anomaly.order, anomaly.kind));

@@ -3,7 +3,7 @@
 //! The weaker ones have polynomial checks ([`visibility`]). A stronger one holds if an order is found
 //! ([`search`](mod@super::search)). If none exists, the report names a minimal set of transactions without an order.
 
-use super::anomaly::{Anomaly, AnomalyKind, Report};
+use super::anomaly::{Anomaly, AnomalyKind, Finding, Report};
 use super::compat::Level;
 use super::history::TransactionSpan;
 use super::level::IsolationLevel;
@@ -46,6 +46,8 @@ pub struct Decision {
     pub(crate) undecided_beyond: Vec<IsolationLevel>,
     /// Violations of levels that [`Level`] cannot name, where no kind of anomaly in `report` shows them.
     pub(crate) violations_beyond: Vec<(IsolationLevel, Anomaly)>,
+    /// All those anomalies, with their clauses.
+    pub(crate) findings: Vec<Finding>,
 }
 
 impl Decision {
@@ -75,9 +77,22 @@ impl Decision {
         })
     }
 
-    /// All anomalies, including those that only [`violation`](Self::violation) shows.
-    pub(crate) fn anomalies_mut(&mut self) -> impl Iterator<Item = &mut Anomaly> {
-        self.report.anomalies.iter_mut().chain(self.violations_beyond.iter_mut().map(|(_, anomaly)| anomaly))
+    /// The clauses of the sentence of one of its anomalies. A cycle has one for each step.
+    #[must_use]
+    pub fn clauses<'a>(&'a self, anomaly: &'a Anomaly) -> &'a [String] {
+        match self.findings.iter().find(|finding| finding.anomaly == *anomaly) {
+            Some(finding) => &finding.clauses,
+            // A user's own judge gives only whole sentences.
+            None => std::slice::from_ref(&anomaly.sentence),
+        }
+    }
+
+    /// The sentences and the clauses of all anomalies.
+    pub(crate) fn texts_mut(&mut self) -> impl Iterator<Item = &mut String> {
+        let beyond = self.violations_beyond.iter_mut().map(|(_, anomaly)| anomaly);
+        let sentences = self.report.anomalies.iter_mut().chain(beyond).map(|anomaly| &mut anomaly.sentence);
+        let of_findings = self.findings.iter_mut();
+        sentences.chain(of_findings.flat_map(|it| it.clauses.iter_mut().chain([&mut it.anomaly.sentence])))
     }
 }
 
@@ -137,12 +152,13 @@ struct Refutation {
     /// The indices of the transactions involved.
     core: Vec<u32>,
     /// The explanation, if the check gave one.
-    anomaly: Option<Anomaly>,
+    finding: Option<Finding>,
 }
 
 /// What is known of the levels so far.
 struct LevelResults {
     report: Report,
+    findings: Vec<Finding>,
     holding: Vec<IsolationLevel>,
     refuted: Vec<Refutation>,
     /// The most transactions that an unfinished search ordered.
@@ -153,20 +169,21 @@ fn constraints(level: IsolationLevel) -> OrderConstraints {
     OrderConstraints { is_serial: level >= IsolationLevel::RepeatableRead, order: level.order() }
 }
 
-/// Decides the levels that a report leaves open.
+/// Decides the levels that some anomalies leave open.
 pub(super) fn decide(
-    report: Report,
+    findings: Vec<Finding>,
     evidence: &Evidence<'_>,
     open: LevelsToSearch,
     Question { budget, level: wanted, .. }: Question,
 ) -> Decision {
+    let report = Report::of(&findings);
     let needs_no_search = |level: &IsolationLevel| match open {
         LevelsToSearch::All => false,
         LevelsToSearch::Snapshots => constraints(*level).is_serial,
         LevelsToSearch::None => true,
     };
     let holding = SEARCHED.into_iter().filter(needs_no_search).filter(|it| report.satisfies(*it)).collect();
-    let mut results = LevelResults { report, holding, refuted: Vec::new(), placed: 0 };
+    let mut results = LevelResults { report, findings, holding, refuted: Vec::new(), placed: 0 };
     // The strongest open level usually holds, and then it saves the polynomial checks. Those come next.
     let first = SEARCHED.into_iter().find(|level| results.is_open(*level));
     let others = SEARCHED.into_iter().filter(|level| Some(*level) != first);
@@ -211,12 +228,12 @@ impl LevelResults {
         if VISIBILITY.contains(&level) {
             match visibility::check(level, problem, spans, observations(), wrote, steps) {
                 VisibilityResult::Holds => self.holding.push(level),
-                VisibilityResult::Violation(anomaly) => {
+                VisibilityResult::Violation(finding) => {
                     let mut is_in = vec![false; spans.len()];
-                    anomaly.transactions.iter().for_each(|number| is_in[*number as usize] = true);
+                    finding.anomaly.transactions.iter().for_each(|number| is_in[*number as usize] = true);
                     let core = (0..).zip(&problem.accesses).filter(|(_, set)| is_in[set.number as usize]);
                     let core = core.map(|(index, _)| index).collect();
-                    self.refuted.push(Refutation { level, core, anomaly: Some(anomaly) });
+                    self.refuted.push(Refutation { level, core, finding: Some(finding) });
                 }
                 VisibilityResult::Unknown => {}
             }
@@ -229,7 +246,7 @@ impl LevelResults {
         match known.unwrap_or_else(|| search(problem, spans, promise, steps)) {
             OrderSearchResult::Order => self.holding.push(level),
             OrderSearchResult::NoOrder { core } => {
-                self.refuted.push(Refutation { level, core, anomaly: None })
+                self.refuted.push(Refutation { level, core, finding: None })
             }
             OrderSearchResult::Unknown { placed } => self.placed = self.placed.max(placed),
         }
@@ -248,16 +265,18 @@ impl LevelResults {
             let Some(refutation) = self.refutation(level).filter(|_| self.report.satisfies(level)) else {
                 continue;
             };
-            if !SEARCHED.contains(&level) {
-                violations_beyond.extend(refutation.anomaly.clone().map(|anomaly| (level, anomaly)));
-                continue;
-            }
-            let anomaly = explain(refutation, evidence, constraints(level), budget);
-            if lists_level(&Level::ALL, level) {
-                self.report.anomalies.push(anomaly);
+            let is_searched = SEARCHED.contains(&level);
+            let finding = match is_searched {
+                true => Some(explain(refutation, evidence, constraints(level), budget)),
+                false => refutation.finding.clone(),
+            };
+            let Some(finding) = finding else { continue };
+            if is_searched && lists_level(&Level::ALL, level) {
+                self.report.anomalies.push(finding.anomaly.clone());
             } else {
-                violations_beyond.push((level, anomaly));
+                violations_beyond.push((level, finding.anomaly.clone()));
             }
+            self.findings.push(finding);
         }
         self.report.sort();
         let exhausted = (!undecided.is_empty()).then_some(Exhausted {
@@ -268,8 +287,15 @@ impl LevelResults {
         });
         let named = Level::among(&undecided);
         undecided.retain(|level| !lists_level(&named, *level));
-        let report = self.report;
-        Decision { report, undecided: named, exhausted, undecided_beyond: undecided, violations_beyond }
+        let Self { report, findings, .. } = self;
+        Decision {
+            report,
+            undecided: named,
+            exhausted,
+            undecided_beyond: undecided,
+            violations_beyond,
+            findings,
+        }
     }
 }
 
@@ -307,20 +333,20 @@ fn explain(
     evidence: &Evidence<'_>,
     promise: OrderConstraints,
     budget: Budget,
-) -> Anomaly {
+) -> Finding {
     let core = shrink(refutation.core.clone(), evidence, promise, budget.steps.min(SHRINK_STEPS_MAX));
     let accesses = core.iter().map(|index| evidence.problem.accesses[*index as usize].clone()).collect();
     let core = TransactionsToOrder { accesses };
     let kind = if promise.is_serial { AnomalyKind::G2Item } else { AnomalyKind::GSingle };
     let reason = reason::of(&core, evidence.spans, promise, evidence.wrote)
-        .or_else(|| refutation.anomaly.clone().map(|anomaly| (anomaly.transactions, anomaly.sentence)));
-    let (transactions, sentence) = reason.unwrap_or_else(|| {
+        .or_else(|| refutation.finding.clone().map(|it| (it.anomaly.transactions, it.clauses)));
+    let (transactions, clauses) = reason.unwrap_or_else(|| {
         let transactions: Vec<u32> = core.accesses.iter().map(|accesses| accesses.number).collect();
         let names: Vec<String> = transactions.iter().take(8).map(|number| format!("T{number}")).collect();
         let more = transactions.len().checked_sub(8).filter(|more| *more > 0);
         let more = more.map_or(String::new(), |more| format!(" and {more} more"));
         let sentence = format!("no order of {}{more} explains what they read", names.join(", "));
-        (transactions, sentence)
+        (transactions, vec![sentence])
     });
-    Anomaly { kind, order: promise.order, transactions, sentence }
+    Finding::new(kind, promise.order, transactions, clauses)
 }

@@ -1,9 +1,9 @@
 //! Collects anomalies for any model of transactions.
 
-use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
+use super::anomaly::{AnomalyKind, Finding, Order};
 use super::graph::{Dependency, Edge, EdgeList};
 use super::history::{Outcome, Transaction, TransactionSpan};
-use super::order::report;
+use super::order::cycles;
 use super::search::{ReadWriteSet, TransactionsToOrder};
 
 /// The anomalies found so far, and which transactions are known to have taken effect.
@@ -13,7 +13,7 @@ pub(super) struct AnomalyCollector {
     is_certain: Vec<bool>,
     /// Per transaction, whether it took effect.
     is_committed: Vec<bool>,
-    anomalies: Vec<Anomaly>,
+    anomalies: Vec<Finding>,
 }
 
 impl AnomalyCollector {
@@ -38,7 +38,7 @@ impl AnomalyCollector {
     }
 
     pub(super) fn found(&mut self, kind: AnomalyKind, transactions: Vec<u32>, sentence: String) {
-        self.anomalies.push(Anomaly { kind, order: Order::Data, transactions, sentence });
+        self.anomalies.push(Finding::new(kind, Order::Data, transactions, vec![sentence]));
     }
 
     /// Reports pairs of transactions that replace the same version. `replaced` holds the key, version and number of
@@ -88,9 +88,10 @@ impl AnomalyCollector {
         &self.spans
     }
 
-    /// Reports all anomalies, including dependency cycles. `wrote` is the verb for a write.
-    pub(super) fn report(&mut self, edges: EdgeList, wrote: &str) -> Report {
-        let anomalies = std::mem::take(&mut self.anomalies);
-        report(&self.spans, (&self.is_certain, &self.is_committed), edges, anomalies, wrote)
+    /// Takes all anomalies, including dependency cycles. `wrote` is the verb for a write.
+    pub(super) fn take(&mut self, edges: EdgeList, wrote: &str) -> Vec<Finding> {
+        let mut anomalies = std::mem::take(&mut self.anomalies);
+        anomalies.extend(cycles(&self.spans, (&self.is_certain, &self.is_committed), edges, wrote));
+        anomalies
     }
 }

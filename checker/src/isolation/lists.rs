@@ -62,14 +62,15 @@ pub(crate) fn answer(
     lists.order_versions();
     lists.check_reads();
     let edges = lists.dependencies();
-    let report = lists.findings.report(edges, WROTE);
+    let findings = lists.findings.take(edges, WROTE);
+    let report = Report::of(&findings);
     // The reads determine the order of the appends that they show. The order of unread appends matters only for
     // snapshot isolation, which holds anyway if there is no anomaly. So search only if there are both anomalies and
     // unread appends.
     let needs_search = !report.anomalies.is_empty() && lists.has_open_order();
     // This level implies all levels of visibility, so they need no check.
     if !needs_search && report.satisfies(IsolationLevel::StrongSessionSnapshotIsolation) {
-        return Ok(Decision { report, ..Decision::default() });
+        return Ok(Decision { report, findings, ..Decision::default() });
     }
     let evidence = Evidence {
         problem: &lists.findings.problem(lists.accesses()),
@@ -78,7 +79,7 @@ pub(crate) fn answer(
         wrote: WROTE,
     };
     let open = if needs_search { LevelsToSearch::Snapshots } else { LevelsToSearch::None };
-    Ok(decide_orders(report, &evidence, open, question))
+    Ok(decide_orders(findings, &evidence, open, question))
 }
 
 /// The verb for a write.

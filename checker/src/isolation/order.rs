@@ -1,29 +1,21 @@
 //! Process order, real-time order and the classification of cycles, for all models of transactions.
 
-use super::anomaly::{Anomaly, AnomalyKind, Order, Report};
+use super::anomaly::{AnomalyKind, Finding, Order};
 use super::cycles::{CycleQuery, RwConstraint, members, shortest_cycles};
 use super::graph::{Dependency, DependencyGraph, DependencyKinds, Edge, EdgeList};
 use super::history::TransactionSpan;
 
-/// Adds the dependency cycles to `anomalies`. `is_certain` marks transactions that certainly took effect, and
+/// Finds the dependency cycles. `is_certain` marks transactions that certainly took effect, and
 /// `is_committed` those that did if dirty reads are forbidden. `wrote` is the verb for a write.
-pub(super) fn report(
+pub(super) fn cycles(
     transactions: &[TransactionSpan],
     (is_certain, is_committed): (&[bool], &[bool]),
     mut edges: EdgeList,
-    mut anomalies: Vec<Anomaly>,
     wrote: &str,
-) -> Report {
+) -> Vec<Finding> {
     edges.all.extend(in_processes(transactions, is_committed));
     edges.all.extend(in_real_time(transactions, is_committed));
-    anomalies.extend(cycle_anomalies(
-        &DependencyGraph::new(edges.nodes as usize, edges.all),
-        is_certain,
-        wrote,
-    ));
-    let mut report = Report { anomalies };
-    report.sort();
-    report
+    cycle_anomalies(&DependencyGraph::new(edges.nodes as usize, edges.all), is_certain, wrote)
 }
 
 /// Edges from each transaction of a process to the next.
@@ -107,7 +99,7 @@ pub(super) fn process_numbers(spans: &[TransactionSpan]) -> Vec<u32> {
 const DATA: DependencyKinds = DependencyKinds::WW.and(DependencyKinds::WR).and(DependencyKinds::RW);
 
 /// The cycles as anomalies, one of each kind per component.
-fn cycle_anomalies(graph: &DependencyGraph, is_certain: &[bool], wrote: &str) -> Vec<Anomaly> {
+fn cycle_anomalies(graph: &DependencyGraph, is_certain: &[bool], wrote: &str) -> Vec<Finding> {
     let everything =
         DATA.and(DependencyKinds::READS).and(DependencyKinds::PROCESS).and(DependencyKinds::REAL_TIME);
     let all = CycleQuery { kinds: everything, through: everything, reads: RwConstraint::Free };
@@ -115,14 +107,15 @@ fn cycle_anomalies(graph: &DependencyGraph, is_certain: &[bool], wrote: &str) ->
     if members.is_empty() {
         return Vec::new();
     }
-    let mut found: Vec<Anomaly> = Vec::new();
+    let mut found: Vec<Finding> = Vec::new();
     let mut add = |cycle: &[Edge], order| {
-        let anomaly = named(cycle, order, is_certain, wrote);
-        let is_known = |other: &Anomaly| {
+        let finding = named(cycle, order, is_certain, wrote);
+        let anomaly = &finding.anomaly;
+        let is_known = |Finding { anomaly: other, .. }: &Finding| {
             other.kind == anomaly.kind && other.transactions.iter().any(|t| anomaly.transactions.contains(t))
         };
         if !found.iter().any(is_known) {
-            found.push(anomaly);
+            found.push(finding);
         }
     };
     // Under read uncommitted, a transaction may have aborted even though its write was read. So search separately for
@@ -160,7 +153,7 @@ fn cycle_anomalies(graph: &DependencyGraph, is_certain: &[bool], wrote: &str) ->
 }
 
 /// Classifies a cycle.
-fn named(cycle: &[Edge], order: Order, is_certain: &[bool], wrote: &str) -> Anomaly {
+fn named(cycle: &[Edge], order: Order, is_certain: &[bool], wrote: &str) -> Finding {
     let cycle = without_gates(cycle, is_certain.len());
     let is_rw = |edge: &Edge| DependencyKinds::READS.has(edge.why.kind());
     let reads = cycle.iter().filter(|edge| is_rw(edge)).count();
@@ -174,8 +167,7 @@ fn named(cycle: &[Edge], order: Order, is_certain: &[bool], wrote: &str) -> Anom
         _ => AnomalyKind::GNonadjacent,
     };
     let transactions = cycle.iter().map(|edge| edge.from).collect();
-    let sentences: Vec<String> = cycle.iter().map(|edge| edge.sentence(wrote)).collect();
-    Anomaly { kind, order, transactions, sentence: sentences.join("; ") }
+    Finding::new(kind, order, transactions, cycle.iter().map(|edge| edge.sentence(wrote)).collect())
 }
 
 /// Removes the gates from a cycle, which must not start at one.

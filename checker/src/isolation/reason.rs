@@ -12,13 +12,13 @@ use super::search::{OrderConstraints, TransactionsToOrder};
 /// The most transactions that can get a reason. Each needs two bits of a word.
 const MAX: usize = 32;
 
-/// The transactions of a cycle, in cycle order, and its description. `None` if no single choice is forced.
+/// The transactions of a cycle, in cycle order, and a clause for each step. `None` if no single choice is forced.
 pub(super) fn of(
     core: &TransactionsToOrder,
     spans: &[TransactionSpan],
     promise: OrderConstraints,
     wrote: &str,
-) -> Option<(Vec<u32>, String)> {
+) -> Option<(Vec<u32>, Vec<String>)> {
     let count = core.accesses.len();
     if count > MAX {
         return None;
@@ -46,7 +46,7 @@ pub(super) fn of(
     let cycle: Vec<Edge> =
         cycle.iter().map(|edge| Edge { from: name(edge.from), to: name(edge.to), why: edge.why }).collect();
     let sentences: Vec<String> = cycle.iter().map(|edge| edge.sentence(wrote)).collect();
-    Some((cycle.iter().map(|edge| edge.from).collect(), sentences.join("; ")))
+    Some((cycle.iter().map(|edge| edge.from).collect(), sentences))
 }
 
 /// The transitive "must come before" relation on the begins and commits of transactions.

@@ -64,14 +64,14 @@ pub(crate) fn answer(
     }
     registers.check_reads();
     let edges = registers.dependencies();
-    let report = registers.findings.report(edges, WROTE);
+    let findings = registers.findings.take(edges, WROTE);
     let evidence = Evidence {
         problem: &registers.findings.problem(registers.accesses()),
         spans: registers.findings.spans(),
         observations: &|| registers.observations(),
         wrote: WROTE,
     };
-    Ok(decide_orders(report, &evidence, LevelsToSearch::All, question))
+    Ok(decide_orders(findings, &evidence, LevelsToSearch::All, question))
 }
 
 /// The verb for a write.

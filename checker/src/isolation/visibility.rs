@@ -7,7 +7,7 @@
 //!
 //! As in AWDIT (Møldrup and Pavlogiannis, PLDI 2025), only enough orders are inferred to imply the rest.
 
-use super::anomaly::{Anomaly, AnomalyKind, Order};
+use super::anomaly::{AnomalyKind, Finding, Order};
 use super::clocks::{ChainedWriter, VectorClocks, by_chain, last_writer};
 use super::digraph::{Arrow, Digraph, NONE};
 use super::graph::{Dependency, Edge};
@@ -30,7 +30,7 @@ pub(super) struct Observation {
 /// The result of a check.
 pub(super) enum VisibilityResult {
     Holds,
-    Violation(Anomaly),
+    Violation(Finding),
     /// The steps did not suffice.
     Unknown,
 }
@@ -239,7 +239,7 @@ impl CommitOrder<'_> {
     }
 
     /// Describes a cycle, or a missed write whose reader returned the initial version.
-    fn anomaly(&self, cycle: &[u32], of_initial: Option<MissedWrite>, wrote: &str) -> Anomaly {
+    fn anomaly(&self, cycle: &[u32], of_initial: Option<MissedWrite>, wrote: &str) -> Finding {
         let mut edges = Vec::new();
         self.expand(cycle, &mut edges);
         of_initial.inspect(|missed| self.expand_missed(*missed, &mut edges));
@@ -256,7 +256,7 @@ impl CommitOrder<'_> {
         }
         let needs_process = edges.iter().any(|edge| edge.why == Dependency::Process);
         let order = if needs_process { Order::Process } else { Order::Data };
-        Anomaly { kind: AnomalyKind::GSingle, order, transactions, sentence: sentences.join("; ") }
+        Finding::new(AnomalyKind::GSingle, order, transactions, sentences)
     }
 
     /// Adds the dependencies behind these arrows.

@@ -83,41 +83,69 @@ pub use transactions::{AnyModel, TRANSACTION_MODELS, TransactionModel};
 use unordered_queue::UnorderedQueue;
 use versioned::Versioned;
 
+/// The description of a model.
+struct About {
+    line: &'static str,
+    operations: &'static [&'static str],
+}
+
+macro_rules! about {
+    ($object:literal: $first:literal $(, $other:literal)*) => {
+        About { line: concat!($object, ": ", $first $(, ", ", $other)*), operations: &[$first $(, $other)*] }
+    };
+}
+
 /// The models, in the order in which they are listed.
 pub const MODELS: &[Model] = &[
-    Model {
-        name: "kv",
-        about: "keys with values: get, put, append, delete, cas, scan",
-        objects: StateRepresentation::Store,
-        queue: None,
-    },
-    Model::register("register", "one value: read, write"),
-    Model::register("cas-register", "one value: read, write, cas"),
-    Model::single::<Versioned>("versioned-register", "one value that counts its writes: read, write, cas"),
-    Model::single::<Consensus>("consensus", "one value that is set once: propose, write, read"),
-    Model::single::<Counter>("counter", "a number: add, add-and-get, read"),
-    Model::single::<Set>("set", "distinct elements: add, remove, contains, read, broadcast"),
-    Model::single::<Set>("set-full", "a set, as in Jepsen's set-full workload: add, read, broadcast"),
-    Model::single::<Queue>("queue", "first in, first out: enqueue, dequeue, drain")
+    Model::new(
+        "kv",
+        about!("keys with values": "get", "put", "append", "delete", "cas", "scan"),
+        StateRepresentation::Store,
+    ),
+    Model::register("register", about!("one value": "read", "write")),
+    Model::register("cas-register", about!("one value": "read", "write", "cas")),
+    Model::single::<Versioned>(
+        "versioned-register",
+        about!("one value that counts its writes": "read", "write", "cas"),
+    ),
+    Model::single::<Consensus>("consensus", about!("one value that is set once": "propose", "write", "read")),
+    Model::single::<Counter>("counter", about!("a number": "add", "add-and-get", "read")),
+    Model::single::<Set>(
+        "set",
+        about!("distinct elements": "add", "remove", "contains", "read", "broadcast"),
+    ),
+    Model::single::<Set>(
+        "set-full",
+        about!("a set, as in Jepsen's set-full workload": "add", "read", "broadcast"),
+    ),
+    Model::single::<Queue>("queue", about!("first in, first out": "enqueue", "dequeue", "drain"))
         .draining(QueueOrder::Fifo),
     Model::single::<AnyOf<UnorderedQueue>>(
         "unordered-queue",
-        "a queue in any order: enqueue, dequeue, drain",
+        about!("a queue in any order": "enqueue", "dequeue", "drain"),
     )
     .draining(QueueOrder::Any),
-    Model::single::<Lock>("lock", "at most one holder: acquire, release"),
-    Model::single::<Log>("log", "a sequence that only grows: append, read"),
-    Model::single::<Snapshots>("bank", "accounts whose sum stays the same: transfer, read"),
+    Model::single::<Lock>("lock", about!("at most one holder": "acquire", "release")),
+    Model::single::<Log>("log", about!("a sequence that only grows": "append", "read")),
+    Model::single::<Snapshots>("bank", about!("accounts whose sum stays the same": "transfer", "read")),
     Model::single::<Bank>(
         "strict-bank",
-        "a bank in which a read never returns a stale balance: transfer, read",
+        about!("a bank in which a read never returns a stale balance": "transfer", "read"),
     ),
-    Model::rule("echo", "each request gets its value back: echo", Rule::ECHO),
-    Model::rule("unique-ids", "no answer repeats: generate", Rule::UNIQUE_IDS),
-    Model::rule("eventual-set", "final reads have every element: add, read, broadcast", Rule::SET),
-    Model::rule("eventual-counter", "final reads have the sum of all adds: add, read", Rule::COUNTER),
-    Model::rule("kafka", "logs by key, with offsets: send, poll, assign, crash", Rule::KAFKA),
-    Model::rule("word-count", "jobs that count the words of texts: count", Rule::WORD_COUNT),
+    Model::rule("echo", about!("each request gets its value back": "echo"), Rule::ECHO),
+    Model::rule("unique-ids", about!("no answer repeats": "generate"), Rule::UNIQUE_IDS),
+    Model::rule(
+        "eventual-set",
+        about!("final reads have every element": "add", "read", "broadcast"),
+        Rule::SET,
+    ),
+    Model::rule(
+        "eventual-counter",
+        about!("final reads have the sum of all adds": "add", "read"),
+        Rule::COUNTER,
+    ),
+    Model::rule("kafka", about!("logs by key, with offsets": "send", "poll", "assign", "crash"), Rule::KAFKA),
+    Model::rule("word-count", about!("jobs that count the words of texts": "count"), Rule::WORD_COUNT),
 ];
 
 /// A parse error: the expected content of a record, and the content found.
@@ -168,6 +196,7 @@ pub struct Model {
     pub name: &'static str,
     /// One line about it, with its operations.
     pub about: &'static str,
+    operations: &'static [&'static str],
     objects: StateRepresentation,
     /// The order of a queue. Only queues can be drained.
     queue: Option<QueueOrder>,
@@ -190,17 +219,21 @@ impl Model {
         MODELS.iter().find(|model| model.name == aliases::own_name(name))
     }
 
+    const fn new(name: &'static str, about: About, objects: StateRepresentation) -> Self {
+        Self { name, about: about.line, operations: about.operations, objects, queue: None }
+    }
+
     /// One object, or one per key where the history has keys.
-    const fn single<S: ErasableModel>(name: &'static str, about: &'static str) -> Self {
-        Self { name, about, objects: StateRepresentation::Erased(reader::<S>), queue: None }
+    const fn single<S: ErasableModel>(name: &'static str, about: About) -> Self {
+        Self::new(name, about, StateRepresentation::Erased(reader::<S>))
     }
 
-    const fn register(name: &'static str, about: &'static str) -> Self {
-        Self { name, about, objects: StateRepresentation::Erased(any_register::parser), queue: None }
+    const fn register(name: &'static str, about: About) -> Self {
+        Self::new(name, about, StateRepresentation::Erased(any_register::parser))
     }
 
-    const fn rule(name: &'static str, about: &'static str, rule: Rule) -> Self {
-        Self { name, about, objects: StateRepresentation::Rule(rule), queue: None }
+    const fn rule(name: &'static str, about: About, rule: Rule) -> Self {
+        Self::new(name, about, StateRepresentation::Rule(rule))
     }
 
     /// Whether it is one of the [`rules`](crate::rules). Such a model takes no promise.

@@ -16,11 +16,13 @@ pub const TRANSACTION_MODELS: &[TransactionModel] = &[
     TransactionModel::of::<lists::Action>(
         lists::Action::MODEL,
         "transactions over lists: txn of [append key value], [r key values]",
-    ),
+    )
+    .recognised_by("append"),
     TransactionModel::of::<registers::Action>(
         registers::Action::MODEL,
         "transactions over registers: txn of [w key value], [r key value]",
-    ),
+    )
+    .recognised_by("w"),
     TransactionModel::of::<registers::Action>(
         "long-fork",
         "rw-register, as in Jepsen's long-fork workload: each key is written once",
@@ -37,6 +39,8 @@ pub struct TransactionModel {
     pub about: &'static str,
     /// The default isolation level.
     pub level: Level,
+    /// The action by which a history suggests this model.
+    action: Option<&'static str>,
     decide: fn(&Recording, Question) -> Result<DecidedTransactions, FormatError>,
 }
 
@@ -47,7 +51,17 @@ impl TransactionModel {
     }
 
     const fn of<A: RecordedAction>(name: &'static str, about: &'static str) -> Self {
-        Self { name, about, level: Level::StrictSerializable, decide: Recording::answer_on_transactions::<A> }
+        Self {
+            name,
+            about,
+            level: Level::StrictSerializable,
+            action: None,
+            decide: Recording::answer_on_transactions::<A>,
+        }
+    }
+
+    const fn recognised_by(self, action: &'static str) -> Self {
+        Self { action: Some(action), ..self }
     }
 
     const fn promising(self, level: Level) -> Self {
@@ -118,6 +132,22 @@ impl AnyModel {
         match self {
             Self::Object(model) => model.about,
             Self::Transactions(model) => model.about,
+        }
+    }
+
+    /// The names of its operations.
+    pub fn operations(self) -> &'static [&'static str] {
+        match self {
+            Self::Object(model) => model.operations,
+            Self::Transactions(_) => &["txn"],
+        }
+    }
+
+    /// The writing action by which transactions suggest this model. A variant of another model has none.
+    pub fn action(self) -> Option<&'static str> {
+        match self {
+            Self::Object(_) => None,
+            Self::Transactions(model) => model.action,
         }
     }
 }

@@ -57,8 +57,14 @@ impl Blame {
         }
     }
 
-    /// The blame for an isolation anomaly. `index` maps a transaction's number to its index.
-    pub fn of_anomaly(level: &str, anomaly: &Anomaly, index: impl Fn(u32) -> usize) -> Self {
+    /// The blame for an isolation anomaly with these [clauses](checker::isolation::Decision::clauses). `index` maps a
+    /// transaction's number to its index.
+    pub fn of_transactions(
+        level: &str,
+        anomaly: &Anomaly,
+        clauses: &[String],
+        index: impl Fn(u32) -> usize,
+    ) -> Self {
         let cycle_name = match anomaly.kind {
             AnomalyKind::G0 => Some("A write cycle"),
             AnomalyKind::G1c => Some("Circular information flow"),
@@ -76,7 +82,7 @@ impl Blame {
                 .iter()
                 .map(|number| (index(*number), format!("T{number}")))
                 .collect(),
-            cycle: anomaly.sentence.split("; ").filter(|_| cycle_name.is_some()).map(str::to_owned).collect(),
+            cycle: if cycle_name.is_some() { clauses.to_vec() } else { Vec::new() },
             ..Self::default()
         }
     }

@@ -1,8 +1,18 @@
 //! Released functions that read or edit finished text. Nothing in Seedbed calls them.
 
+use checker::isolation::Anomaly;
 use contract::NodeId;
 
-use crate::{NodeNames, Timeline};
+use crate::{Blame, NodeNames, Timeline};
+
+impl Blame {
+    /// The blame for an isolation anomaly. `index` maps a transaction's number to its index.
+    #[deprecated(note = "use `Blame::of_transactions`, with `Decision::clauses`")]
+    pub fn of_anomaly(level: &str, anomaly: &Anomaly, index: impl Fn(u32) -> usize) -> Self {
+        let clauses = Vec::from_iter(anomaly.sentence.split("; ").map(str::to_owned));
+        Self::of_transactions(level, anomaly, &clauses, index)
+    }
+}
 
 impl NodeNames {
     /// Replaces each word such as `n2` in a text of the simulator, which knows only those.

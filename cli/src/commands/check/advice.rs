@@ -66,14 +66,16 @@ fn matching_models(recording: &Recording, names: &[&str]) -> Vec<&'static str> {
     let actions = recording.records().iter().flat_map(|record| record.value.as_array()).flatten();
     let action = actions.filter_map(|action| action.get(0)?.as_str()).find(|name| *name != "r");
     let fits = |model: &AnyModel| {
-        let is_of_actions = |action: &str| model.about().contains(&format!("[{action} "));
-        let has_actions = names != ["txn"] || action.is_none_or(is_of_actions);
+        let has_actions = match model {
+            AnyModel::Object(_) => true,
+            AnyModel::Transactions(_) => model.action().is_some_and(|own| action.is_none_or(|it| it == own)),
+        };
         has_actions && names.iter().all(|name| has_operation(*model, name))
     };
     AnyModel::all().filter(fits).map(AnyModel::name).collect()
 }
 
-/// Whether a model supports an operation. Its description lists the operations after a colon.
+/// Whether a model supports an operation.
 fn has_operation(model: AnyModel, name: &str) -> bool {
     // The key-value model uses the names `get` and `put` for Jepsen's `read` and `write`.
     let name = match name {
@@ -81,8 +83,7 @@ fn has_operation(model: AnyModel, name: &str) -> bool {
         "write" if model.name() == "kv" => "put",
         name => name,
     };
-    let listed = model.about().split_once(": ").map_or("", |(_, listed)| listed);
-    listed.split(", ").any(|known| known.split(' ').next() == Some(name))
+    model.operations().contains(&name)
 }
 
 /// Suggests `--initial` if a register held exactly one value that was never written.

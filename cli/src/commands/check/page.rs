@@ -52,7 +52,7 @@ pub(super) fn of_history(
             chapter.reason = anomaly.map(ToString::to_string).unwrap_or_default();
             (
                 anomaly.map(|anomaly| {
-                    Blame::of_anomaly(level, anomaly, |number| {
+                    Blame::of_transactions(level, anomaly, it.decision.clauses(anomaly), |number| {
                         invocation_index(recording, &it.judged.lines, number)
                     })
                 }),
@@ -61,12 +61,15 @@ pub(super) fn of_history(
         }
     };
     if let Some(vacuity) = vacuity {
-        (chapter.tone, chapter.verdict) = (Tone::Open, format!("Unknown: {vacuity}"));
+        chapter.tone = Tone::Open;
+        chapter.verdict = format!("Unknown: {vacuity}");
         chapter.facts.retain(|(name, _)| *name != "Holds");
     } else if let Some(exhausted) = exhausted {
-        (chapter.tone, chapter.verdict) = (Tone::Open, format!("Unknown: {exhausted}"));
+        chapter.tone = Tone::Open;
+        chapter.verdict = format!("Unknown: {exhausted}");
     } else if let Some(blame) = &blame {
-        (chapter.tone, chapter.verdict) = (Tone::Bad, failure_headline(&blame.law));
+        chapter.tone = Tone::Bad;
+        chapter.verdict = failure_headline(&blame.law);
     }
     chapter.facts.extend(notes.iter().map(|note| ("Note", note.clone())));
     let others = args.files.iter().filter(|other| *other != file).map(|other| other.as_os_str());

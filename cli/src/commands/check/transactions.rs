@@ -22,7 +22,7 @@ pub(super) struct IsolationResult {
     pub(super) model: &'static TransactionModel,
     pub(super) level: IsolationLevel,
     pub(super) judged: JudgedTransactions,
-    decision: Decision,
+    pub(super) decision: Decision,
     infers_initial: bool,
     /// The progress of the search, if the level is undecided.
     pub(super) exhausted: Option<Exhausted>,

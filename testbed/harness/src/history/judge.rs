@@ -7,7 +7,7 @@ use std::cell::RefCell;
 use std::fmt::{Debug, Display};
 use std::rc::Rc;
 
-use checker::isolation::{Anomaly, AnomalyKind, Level, Transaction, lists, registers};
+use checker::isolation::{Anomaly, AnomalyKind, Decision, Level, Transaction, lists, registers};
 use checker::models::Kv;
 use checker::stream::Stream;
 use checker::weak::{WeakError, judge_weak};
@@ -220,26 +220,24 @@ fn transactions(records: &mut Records, level: Level) -> Ending {
     let skews = anomalies.filter(|anomaly| anomaly.kind == AnomalyKind::G2Item);
     records.counts.write_skews = skews.count() as u64;
     let undecided = [&lists, &registers].into_iter().find(|decision| decision.undecided.contains(&level));
-    match (lists.report.first_against(level), registers.report.first_against(level)) {
-        (Some(anomaly), _) => {
-            Ending::Violation(isolation_finding(anomaly, level, over_lists, &records.recorder()))
-        }
-        (None, Some(anomaly)) => {
-            Ending::Violation(isolation_finding(anomaly, level, over_registers, &records.recorder()))
-        }
-        (None, None) => match undecided.and_then(|decision| decision.exhausted) {
-            Some(exhausted) => Ending::Undecided(exhausted.to_string()),
-            None => Ending::Passed,
-        },
+    let recorder = records.recorder();
+    let violation = isolation_finding(&lists, level, over_lists, &recorder)
+        .or_else(|| isolation_finding(&registers, level, over_registers, &recorder));
+    match (violation, undecided.and_then(|decision| decision.exhausted)) {
+        (Some(violation), _) => Ending::Violation(violation),
+        (None, Some(exhausted)) => Ending::Undecided(exhausted.to_string()),
+        (None, None) => Ending::Passed,
     }
 }
 
 fn isolation_finding<A: Debug + KeyAction>(
-    anomaly: &Anomaly,
+    decision: &Decision,
     level: Level,
     transactions: &[Transaction<A>],
     recorder: &Recorder,
-) -> Violation {
+) -> Option<Violation> {
+    let anomaly = decision.report.first_against(level)?;
+    let clauses = decision.clauses(anomaly);
     recorder.with(|timeline| {
         let index = |number: u32| {
             let Transaction { process, invoked, .. } = transactions[number as usize];
@@ -249,23 +247,24 @@ fn isolation_finding<A: Debug + KeyAction>(
                 .rposition(|it| (it.process, it.invoked.0) == (process.into(), invoked));
             index.expect("the timeline should hold every transaction")
         };
-        let blame = Blame::of_anomaly(level.name(), anomaly, index);
+        let blame = Blame::of_transactions(level.name(), anomaly, clauses, index);
         timeline.blame(blame);
     });
     let mut violation =
-        anomaly_finding(anomaly, level, |number| line(number, &transactions[number as usize]));
+        anomaly_finding(anomaly, clauses, level, |number| line(number, &transactions[number as usize]));
     let involved = anomaly.transactions.iter().map(|number| &transactions[*number as usize]);
     violation.subjects.contested = Some(contested_keys(involved));
-    violation
+    Some(violation)
 }
 
-/// The evidence is the anomaly's explanation, one clause per line, followed by a `line` for each of its transactions.
+/// The evidence is the anomaly's `clauses`, followed by a `line` for each of its transactions.
 pub(crate) fn anomaly_finding(
     anomaly: &Anomaly,
+    clauses: &[String],
     level: impl Display,
     line: impl Fn(u32) -> Sentence,
 ) -> Violation {
-    let sentences = anomaly.sentence.split("; ").map(Sentence::from);
+    let sentences = clauses.iter().map(Sentence::from);
     let (kind, among) = (anomaly.kind, anomaly.transactions.len());
     let message = format!("{kind} among {among} transactions, which {level} forbids");
     let mut violation = Violation::new(&level.to_string(), message);

@@ -107,13 +107,16 @@ fn judge_level(
     question.level = Some(level);
     let decided = model.answer(recording, question)?;
     let Some(anomaly) = decided.decision.violation(level) else {
-        let exhausted = decided.decision.exhausted.filter(|_| decided.decision.satisfies(level).is_none());
-        return Ok(exhausted.map_or((Ending::Passed, None), inconclusive));
+        return Ok(match (decided.decision.satisfies(level), decided.decision.exhausted) {
+            (None, Some(exhausted)) => inconclusive(exhausted),
+            _ => (Ending::Passed, None),
+        });
     };
     // Lines count the events from 1.
     let split = |number: u32| recording.records().split_at(decided.judged.lines[number as usize] - 1);
     let index = |number| split(number).0.iter().filter(|record| record.kind == Kind::Invoke).count();
-    recorder.with(|timeline| timeline.blame(Blame::of_anomaly(level.name(), anomaly, index)));
+    let clauses = decided.decision.clauses(anomaly);
+    recorder.with(|timeline| timeline.blame(Blame::of_transactions(level.name(), anomaly, clauses, index)));
     let line = |number: u32| {
         let later = split(number).1;
         let Record { process, time, value, .. } = &later[0];
@@ -126,5 +129,5 @@ fn judge_level(
         let actions = shown(&actions.to_string());
         sentence!("T{number} of c{process}, began at {time}, {ending}: {actions}", time, ending)
     };
-    Ok((Ending::Violation(anomaly_finding(anomaly, level, line)), Some(Flaw::Anomaly(anomaly.kind))))
+    Ok((Ending::Violation(anomaly_finding(anomaly, clauses, level, line)), Some(Flaw::Anomaly(anomaly.kind))))
 }
