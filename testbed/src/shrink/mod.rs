@@ -219,7 +219,9 @@ impl ShrinkSearch<'_, '_> {
         }
         let generator = draw::SpecGenerator::new(&self.best);
         self.cut();
-        let drawn = self.draw(&generator, 0, FIRST_DRAWS);
+        // The many first draws look for a rare combination of faults. A failure that needs no fault has none.
+        let misses_max = if self.best.spec.schedule.is_empty() { MORE_DRAWS } else { FIRST_DRAWS };
+        let drawn = self.draw(&generator, 0, misses_max);
         self.descend();
         // Generate random specs again. The generator builds on the best spec so far, which `descend` may have improved.
         self.draw(&generator, drawn, MORE_DRAWS);
