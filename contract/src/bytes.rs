@@ -16,6 +16,27 @@ impl Bytes {
     pub fn empty() -> Self {
         Self(Arc::from([]))
     }
+
+    /// The labels of a workload's value, such as `c4.31 c12.34` for `c4.31 ..c12.34 .`.
+    ///
+    /// A value that holds anything else stays whole, because it may be damaged.
+    #[must_use]
+    pub fn without_padding(&self) -> Self {
+        let parts = str::from_utf8(self).ok().and_then(|text| text.rsplit_once(' '));
+        let Some((labels, padding)) = parts else { return self.clone() };
+        let labels = Vec::from_iter(labels.split(' ').map(|label| label.trim_start_matches('.')));
+        let is_intact = self.starts_with(b"c")
+            && padding.bytes().all(|byte| byte == b'.')
+            && labels.iter().all(|label| is_label(label));
+        if is_intact { labels.join(" ").as_str().into() } else { self.clone() }
+    }
+}
+
+/// Whether a word names a client and one of its operations, as `c4.31` does.
+fn is_label(word: &str) -> bool {
+    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
+    let numbers = word.strip_prefix('c').and_then(|rest| rest.split_once('.'));
+    numbers.is_some_and(|(client, operation)| is_number(client) && is_number(operation))
 }
 
 impl Default for Bytes {
@@ -50,9 +71,12 @@ impl From<&str> for Bytes {
     }
 }
 
-/// Prints ASCII text and escapes other bytes. Traces and reports show values in this form.
+/// Prints ASCII text and escapes other bytes. The alternate form has no [padding](Bytes::without_padding).
 impl fmt::Display for Bytes {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if f.alternate() {
+            return self.without_padding().escape_ascii().fmt(f);
+        }
         self.0.escape_ascii().fmt(f)
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
+use crate::form::same_form;
 use crate::ids::{Address, ClientId, GroupId, NodeId, StreamId, TimerId};
 use crate::time::Time;
 
@@ -175,26 +176,47 @@ impl fmt::Display for Rejection {
     }
 }
 
-impl<M: fmt::Display, Q: fmt::Display, A: fmt::Display> fmt::Display for Packet<M, Q, A> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+impl<M: fmt::Display, Q: fmt::Display, A: fmt::Display> Packet<M, Q, A> {
+    /// Displays the packet without its group, for a run that has only one.
+    pub fn without_group(&self) -> impl fmt::Display {
+        fmt::from_fn(|f| self.write(f, false))
+    }
+
+    fn write(&self, f: &mut fmt::Formatter<'_>, names_group: bool) -> fmt::Result {
+        let begin = |f: &mut fmt::Formatter<'_>, group: &GroupId| match names_group {
+            true => write!(f, "{group} "),
+            false => Ok(()),
+        };
         match self {
-            // `fmt` passes the alternate flag on to the message.
-            Self::Peer { group, message } => write!(f, "{group} ").and_then(|()| message.fmt(f)),
+            Self::Peer { group, message } => {
+                begin(f, group)?;
+                message.fmt(f)
+            }
             Self::Peers(messages) => {
                 for (index, (group, message)) in messages.iter().enumerate() {
-                    let separator = if index == 0 { "" } else { "; " };
-                    write!(f, "{separator}{group} ")?;
+                    f.write_str(if index == 0 { "" } else { "; " })?;
+                    begin(f, group)?;
                     message.fmt(f)?;
                 }
                 Ok(())
             }
             Self::Request { group, request } => {
-                write!(f, "{group} request {}#{} {}", request.client, request.seq, request.op)
+                begin(f, group)?;
+                write!(f, "request {}#{} {}", request.client, request.seq, same_form(f, &request.op))
             }
-            Self::Response { group, response } => match &response.result {
-                Ok(answer) => write!(f, "{group} response #{} {answer}", response.seq),
-                Err(rejection) => write!(f, "{group} response #{} rejected: {rejection}", response.seq),
-            },
+            Self::Response { group, response } => {
+                begin(f, group)?;
+                match &response.result {
+                    Ok(answer) => write!(f, "response #{} {}", response.seq, same_form(f, answer)),
+                    Err(rejection) => write!(f, "response #{} rejected: {rejection}", response.seq),
+                }
+            }
         }
+    }
+}
+
+impl<M: fmt::Display, Q: fmt::Display, A: fmt::Display> fmt::Display for Packet<M, Q, A> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.write(f, true)
     }
 }

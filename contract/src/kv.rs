@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::bytes::Bytes;
 use crate::env::WireSize;
+use crate::form::same_form;
 
 /// A client's operation.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -101,7 +102,7 @@ struct OptionalValueDisplay<'a>(&'a Option<Bytes>);
 impl fmt::Display for OptionalValueDisplay<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.0 {
-            Some(value) => write!(f, "\"{value}\""),
+            Some(value) => write!(f, "\"{}\"", same_form(f, value)),
             None => f.write_str("nothing"),
         }
     }
@@ -111,14 +112,15 @@ impl fmt::Display for Op {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Get { key } => write!(f, "get({key})"),
-            Self::Put { key, value } => write!(f, "put({key}, \"{value}\")"),
-            Self::Append { key, value } => write!(f, "append({key}, \"{value}\")"),
+            Self::Put { key, value } => write!(f, "put({key}, \"{}\")", same_form(f, value)),
+            Self::Append { key, value } => write!(f, "append({key}, \"{}\")", same_form(f, value)),
             Self::Delete { key } => write!(f, "delete({key})"),
             Self::Cas { key, expected, value } => {
-                write!(f, "cas({key}, {}, \"{value}\")", OptionalValueDisplay(expected))
+                let expected = same_form(f, OptionalValueDisplay(expected));
+                write!(f, "cas({key}, {expected}, \"{}\")", same_form(f, value))
             }
             Self::Scan { from, to } => write!(f, "scan({from}..{to})"),
-            Self::Decide { key, value } => write!(f, "decide({key}, \"{value}\")"),
+            Self::Decide { key, value } => write!(f, "decide({key}, \"{}\")", same_form(f, value)),
         }
     }
 }
@@ -133,7 +135,7 @@ impl fmt::Display for Ret {
             Self::Pairs(pairs) => {
                 f.write_str("[")?;
                 for (i, (key, value)) in pairs.iter().enumerate() {
-                    write!(f, "{}{key}=\"{value}\"", if i > 0 { ", " } else { "" })?;
+                    write!(f, "{}{key}=\"{}\"", if i > 0 { ", " } else { "" }, same_form(f, value))?;
                 }
                 f.write_str("]")
             }

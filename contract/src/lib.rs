@@ -22,6 +22,7 @@ mod effect;
 pub mod engine;
 pub mod env;
 pub mod figure;
+mod form;
 pub mod fs;
 pub mod history;
 pub mod ids;
@@ -43,6 +44,7 @@ pub use engine::{
     TornTail,
 };
 pub use env::{Env, Packet, Rejection, Request, Response, WireSize};
+pub use form::same_form;
 pub use fs::{DirLock, File, Fs, FsError, Holder, OpenMode};
 pub use history::{Event, EventKind, History, Outcome};
 pub use ids::{

@@ -11,7 +11,7 @@ pub(crate) fn separated<T: fmt::Display>(
 ) -> fmt::Result {
     for (offset, item) in items.enumerate() {
         let space = if offset > 0 { " " } else { "" };
-        write!(f, "{space}{item}")?;
+        write!(f, "{space}{}", contract::same_form(f, item))?;
     }
     Ok(())
 }

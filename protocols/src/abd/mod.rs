@@ -53,6 +53,7 @@ use contract::kv::{Op, Ret};
 use contract::{
     Answers, Bytes, ClientId, Cluster, Command, Effect, Effects, Epoch, Index, JournalRecord, LogShape, Mark,
     Membership, NodeId, Recovered, Rejection, Replica, RequestId, Role, Service, Token, View, WireSize,
+    same_form,
 };
 use serde::{Deserialize, Serialize};
 
@@ -369,7 +370,7 @@ impl JournalRecord for Record {}
 impl fmt::Display for Register {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.value {
-            Some(value) => write!(f, "\"{value}\"@{}.{}", self.tag.number, self.tag.node),
+            Some(value) => write!(f, "\"{}\"@{}.{}", same_form(f, value), self.tag.number, self.tag.node),
             None => f.write_str("nothing"),
         }
     }
@@ -385,8 +386,10 @@ impl fmt::Display for Message {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Query { operation, key } => write!(f, "query {operation} {key}"),
-            Self::Found { operation, register } => write!(f, "found {operation} {register}"),
-            Self::Store { operation, key, register } => write!(f, "store {operation} {key}={register}"),
+            Self::Found { operation, register } => write!(f, "found {operation} {}", same_form(f, register)),
+            Self::Store { operation, key, register } => {
+                write!(f, "store {operation} {key}={}", same_form(f, register))
+            }
             Self::Stored { operation } => write!(f, "stored {operation}"),
         }
     }
@@ -394,7 +397,7 @@ impl fmt::Display for Message {
 
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}={}", self.key, self.register)
+        write!(f, "{}={}", self.key, same_form(f, &self.register))
     }
 }
 

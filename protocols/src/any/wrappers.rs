@@ -216,7 +216,7 @@ macro_rules! define_wrappers {
             }
 
             fn describe(record: &AnyRecord) -> String {
-                record.to_string()
+                format!("{record:#}")
             }
 
             fn key_of(message: &AnyMessage) -> Option<&contract::Bytes> {

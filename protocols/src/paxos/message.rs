@@ -70,12 +70,12 @@ impl Message {
             Self::Promise { key, ballot, accepted } => {
                 write!(f, "Promise (phase 1b) for {key}, ballot {ballot}, has accepted ")?;
                 match accepted {
-                    Some(last) => write!(f, "{last}"),
+                    Some(last) => write!(f, "{last:#}"),
                     None => f.write_str("nothing"),
                 }
             }
-            Self::Accept { key, proposal } => write!(f, "Accept (phase 2a) for {key}, {proposal}"),
-            Self::Accepted { key, proposal } => write!(f, "Accepted (phase 2b) for {key}, {proposal}"),
+            Self::Accept { key, proposal } => write!(f, "Accept (phase 2a) for {key}, {proposal:#}"),
+            Self::Accepted { key, proposal } => write!(f, "Accepted (phase 2b) for {key}, {proposal:#}"),
             Self::Refused { .. } => write!(f, "{self}"),
         }
     }

@@ -251,6 +251,6 @@ impl fmt::Display for Ballot {
 
 impl fmt::Display for Proposal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "\"{}\"@{}", self.value, self.ballot)
+        write!(f, "\"{}\"@{}", contract::same_form(f, &self.value), self.ballot)
     }
 }

@@ -30,6 +30,6 @@ impl JournalRecord for Record {}
 impl fmt::Display for Record {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} promised={}", self.key, self.promised)?;
-        self.accepted.as_ref().map_or(Ok(()), |last| write!(f, " accepted={last}"))
+        self.accepted.as_ref().map_or(Ok(()), |last| write!(f, " accepted={}", contract::same_form(f, last)))
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::{Display, Formatter, Result};
 
-use contract::Bytes;
+use contract::{Bytes, same_form};
 
 use crate::mvcc::Timestamp;
 
@@ -15,7 +15,7 @@ struct CommaList<'a, T>(&'a [T]);
 impl<T: Display> Display for CommaList<'_, T> {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         for (i, item) in self.0.iter().enumerate() {
-            write!(f, "{}{item}", if i > 0 { ", " } else { "" })?;
+            write!(f, "{}{}", if i > 0 { ", " } else { "" }, same_form(f, item))?;
         }
         Ok(())
     }
@@ -26,7 +26,7 @@ struct OptionalValueDisplay<'a>(&'a Option<Bytes>);
 impl Display for OptionalValueDisplay<'_> {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self.0 {
-            Some(value) => write!(f, "\"{value}\""),
+            Some(value) => write!(f, "\"{}\"", same_form(f, value)),
             None => f.write_str("nothing"),
         }
     }
@@ -36,7 +36,7 @@ impl Display for Op {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         match self {
             Self::Scheduler(op) => op.fmt(f),
-            Self::Shard { version, op } => write!(f, "v{version} {op}"),
+            Self::Shard { version, op } => write!(f, "v{version} {}", same_form(f, op)),
         }
     }
 }
@@ -79,7 +79,7 @@ impl Display for Mutation {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         let key = &self.key;
         match &self.kind {
-            MutationKind::Put(value) => write!(f, "{key}=\"{value}\""),
+            MutationKind::Put(value) => write!(f, "{key}=\"{}\"", same_form(f, value)),
             MutationKind::Delete => write!(f, "{key} deleted"),
             MutationKind::Lock => write!(f, "{key} locked"),
         }
@@ -89,7 +89,8 @@ impl Display for Mutation {
 impl Display for Prewrite {
     fn fmt(&self, f: &mut Formatter<'_>) -> Result {
         let name = if self.one_phase { "write" } else { "prewrite" };
-        write!(f, "{name}({}; primary {} {}", CommaList(&self.mutations), self.primary, self.start)?;
+        let mutations = same_form(f, CommaList(&self.mutations));
+        write!(f, "{name}({mutations}; primary {} {}", self.primary, self.start)?;
         if let Some(for_update) = self.for_update {
             write!(f, " for update {for_update}")?;
         }
@@ -174,10 +175,11 @@ impl Display for Ret {
             Self::Value(value) => OptionalValueDisplay(value).fmt(f),
             Self::Values(values) => {
                 let values: Vec<_> = values.iter().map(OptionalValueDisplay).collect();
-                write!(f, "[{}]", CommaList(&values))
+                write!(f, "[{}]", same_form(f, CommaList(&values)))
             }
             Self::Pairs(pairs) => {
-                let pairs: Vec<_> = pairs.iter().map(|(key, value)| format!("{key}=\"{value}\"")).collect();
+                let pairs: Vec<_> =
+                    pairs.iter().map(|(key, value)| format!("{key}=\"{}\"", same_form(f, value))).collect();
                 write!(f, "[{}]", CommaList(&pairs))
             }
             Self::Locked(lock) => lock.fmt(f),

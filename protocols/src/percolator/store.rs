@@ -84,7 +84,7 @@ impl Display for StoreOp {
             Self::Scheduler(op) => op.fmt(f),
             Self::Placement(op) => op.fmt(f),
             Self::IsCollecting => f.write_str("is-collecting"),
-            Self::Shard { version, op } => write!(f, "v{version} {op}"),
+            Self::Shard { version, op } => write!(f, "v{version} {}", contract::same_form(f, op)),
             Self::Range { version, op } => write!(f, "v{version} {op}"),
         }
     }

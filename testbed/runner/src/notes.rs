@@ -1,5 +1,6 @@
 //! Tells a run's timeline what the packets mean.
 
+use std::fmt::{self, Display};
 use std::rc::Rc;
 
 use contract::{Address, Packet, Replica, Service, Time};
@@ -19,6 +20,9 @@ pub(crate) fn begin<R: Replica>(recorder: Recorder, world: &World<PacketOf<R>>, 
         timeline.layout.founders = Some(spec.founders());
         timeline.layout.journal = Some(node::JOURNAL_DIR);
     });
+    if spec.transactions.is_none() {
+        world.describe_sent(Box::new(|packet| Rc::new(of_only_group::<R>(packet.clone()))));
+    }
     world.inspect_sent(Box::new(move |at: Time, from: Address, packet: &PacketOf<R>| {
         let (group, detail) = match packet {
             Packet::Peer { group, message } => (group, R::key_of(message).cloned().map(Detail::Concerns)),
@@ -33,6 +37,11 @@ pub(crate) fn begin<R: Replica>(recorder: Recorder, world: &World<PacketOf<R>>, 
         };
         recorder.with(|timeline| detail.map(|detail| timeline.note(at, (from, *group), detail)));
     }));
+}
+
+/// People need not read the group of a packet if the run has only one.
+fn of_only_group<R: Replica>(packet: PacketOf<R>) -> impl Display {
+    fmt::from_fn(move |f| if f.alternate() { packet.without_group().fmt(f) } else { packet.fmt(f) })
 }
 
 fn asks(request: &contract::Request<AnyRequest>) -> Option<Detail> {

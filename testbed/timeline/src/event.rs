@@ -7,7 +7,7 @@ use contract::{Address, ClientId, NodeId, Time};
 
 use crate::holding::Holding;
 
-/// A value that is formatted only when a view shows it.
+/// A value that is formatted only when a view shows it. Views ask for its [alternate form](contract::same_form).
 pub type Text = Rc<dyn Display>;
 
 /// An event of a timeline.

@@ -16,6 +16,8 @@ const FILE_BYTES_MAX: usize = 32 << 20;
 pub struct GuestRecord {
     /// By the id of their send events.
     pub messages: BTreeMap<u64, GuestMessage>,
+    /// By the index of their operations.
+    pub operations: BTreeMap<usize, OperationData>,
     /// The latest path of each file by its number, without the first slash.
     pub paths: BTreeMap<(NodeId, u64), Rc<String>>,
     /// Turns a path of a disk into the one that its node sees. Without it, the two are the same.
@@ -24,6 +26,16 @@ pub struct GuestRecord {
     pub clues: Vec<Clue>,
     files: VecDeque<FileUse>,
     file_bytes: usize,
+}
+
+/// The keys and values of an operation. A story looks for them in messages and files.
+#[derive(Default)]
+#[non_exhaustive]
+pub struct OperationData {
+    /// Its key, if it has one, and then its values.
+    pub arguments: Vec<String>,
+    /// The values of its answer.
+    pub results: Vec<String>,
 }
 
 /// The part that a message plays.

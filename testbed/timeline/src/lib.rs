@@ -33,7 +33,7 @@ use contract::{Address, ClientId, GroupId, NodeId, Time};
 pub use crate::blame::Blame;
 pub use crate::check::{FindingKind, expectation_of, failure_headline, headline_of};
 pub use crate::event::{Band, Event, Operation, Outcome, Text, What};
-pub use crate::guests::{Clue, FileAction, FileUse, GuestMessage, GuestRecord};
+pub use crate::guests::{Clue, FileAction, FileUse, GuestMessage, GuestRecord, OperationData};
 pub use crate::holding::{Holding, Lasting, Terms};
 pub use crate::names::NodeNames;
 pub use crate::note::{Content, Detail, FileChange, Layout, Note};
@@ -199,11 +199,18 @@ impl Timeline {
         self.push(at, Some(client.into()), What::Invoke(index));
     }
 
+    /// The data of a client's open operation. `None` unless the nodes are unmodified programs.
+    pub fn operation_data(&mut self, client: ClientId) -> Option<&mut OperationData> {
+        let index = *self.latest.get(&client)?;
+        Some(self.guests.as_mut()?.operations.entry(index).or_default())
+    }
+
     /// A client's operation ends. A client has one at a time.
     pub fn complete(&mut self, at: Time, client: ClientId, outcome: Outcome, answer: Option<Text>) {
         let Some(index) = self.latest.remove(&client) else { return };
         let operation = &mut self.operations[index];
-        (operation.returned, operation.answer) = (Some((at, outcome)), answer);
+        operation.returned = Some((at, outcome));
+        operation.answer = answer;
         self.push(at, Some(client.into()), What::Return(index));
     }
 
@@ -246,13 +253,9 @@ impl Timeline {
         Rc::new(sentence.into().for_people(&self.names))
     }
 
-    /// A message in words, without its group if there is only one. The words are its alternate form, `{:#}`.
+    /// A message in words, which are its [alternate form](contract::same_form).
     pub fn message(&self, text: &Text) -> String {
-        let mut text = format!("{text:#}");
-        if self.groups() == 1 && text.starts_with("g0 ") {
-            text.drain(.."g0 ".len());
-        }
-        text
+        format!("{text:#}")
     }
 }
 

@@ -4,8 +4,8 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use contract::{Address, Time};
-use timeline::sentence::{rounded_time, without_padding};
-use timeline::{Timeline, What};
+use timeline::sentence::rounded_time;
+use timeline::{Operation, Outcome, Timeline, What};
 
 use crate::messages::SentMessages;
 
@@ -50,8 +50,8 @@ pub(crate) fn phrase(timeline: &Timeline, messages: &SentMessages<'_>, index: us
         What::Return(index) => {
             let operation = &timeline.operations[*index];
             match transaction(timeline, *index) {
-                Some(name) => format!("ends {name} with {}", quoted(operation.result())),
-                None => format!("gets {} for {}", quoted(operation.result()), quoted(&operation.text)),
+                Some(name) => format!("ends {name} with {}", quoted(answer(operation))),
+                None => format!("gets {} for {}", quoted(answer(operation)), quoted(&operation.text)),
             }
         }
     }
@@ -65,12 +65,15 @@ pub(crate) fn transaction(timeline: &Timeline, index: usize) -> Option<&str> {
 
 /// Quotes the content of a message, an operation or a record.
 pub(crate) fn quoted(content: impl Display) -> String {
-    format!("`{}`", shortened(content.to_string(), QUOTED_MAX))
+    format!("`{}`", elided(format!("{content:#}"), QUOTED_MAX))
 }
 
-/// Drops the padding of the values in such a content, and [elides](elided) its middle.
-pub(crate) fn shortened(content: String, most: usize) -> String {
-    elided(if content.contains("\"c") { without_padding(&content) } else { content }, most)
+/// An operation's answer for people, or its outcome if it has none.
+pub(crate) fn answer(operation: &Operation) -> String {
+    match (operation.returned, &operation.answer) {
+        (Some((_, Outcome::Answered)), Some(answer)) => format!("{answer:#}"),
+        _ => operation.result(),
+    }
 }
 
 /// Elides the middle of a text that has more than `most` characters.

@@ -53,11 +53,11 @@ impl Records {
         self.complete_call(now, client, Outcome::Unknown);
         self.calls.open.insert(client, (now, !arguments[1].is_null()));
         self.count_invocation(now, client, arrival);
+        let given = || arguments.iter().filter(|it| !it.is_null()).map(|it| shown(&it.to_string()));
         self.recorder().with(|timeline| {
-            let given =
-                Vec::from_iter(arguments.iter().filter(|it| !it.is_null()).map(|it| shown(&it.to_string())));
-            timeline.invoke(now, client, Rc::new(format!("{f}({})", given.join(", "))))
+            timeline.invoke(now, client, Rc::new(format!("{f}({})", Vec::from_iter(given()).join(", "))))
         });
+        observe::note_data(&self.recorder(), client, |data| data.arguments.extend(given()));
         self.calls.add(now, client, Kind::Invoke, f, arguments);
     }
 
@@ -66,6 +66,11 @@ impl Records {
         self.expire_leases(now);
         let Some((since, has_value)) = self.calls.open.remove(&client) else { return };
         self.count_outcome(now, client, since, &outcome);
+        if let Outcome::Ok(answer) = &outcome {
+            observe::note_data(&self.recorder(), client, |data| {
+                data.results.push(shown(&answer.to_string()))
+            });
+        }
         observe::complete(&self.recorder(), now, client, &outcome, |answer| {
             // Null is a read's answer, but only ends a write.
             Rc::new(if has_value && answer.is_null() {

@@ -170,6 +170,7 @@ impl Records {
         self.count_invocation(now, client, arrival);
         self.progress.iter_mut().for_each(|progress| progress.invoked(client, op.name()));
         self.recorder().with(|timeline| timeline.invoke(now, client, Rc::new(op.clone())));
+        observe::note_data(&self.recorder(), client, |data| data.arguments = arguments(&op));
         let id = self.history.invoke(now, client, op);
         if self.by_client.len() <= client.slot() {
             self.by_client.resize(client.slot() + 1, Vec::new());
@@ -189,6 +190,7 @@ impl Records {
         if let Outcome::Ok(ret) = &outcome {
             self.swaps.done += u64::from(*ret == Ret::Swapped(true));
             self.swaps.refused += u64::from(*ret == Ret::Swapped(false));
+            observe::note_data(&self.recorder(), client, |data| data.results = results(ret));
         }
         self.count_outcome(now, client, since, &outcome);
         observe::complete(&self.recorder(), now, client, &outcome, |ret| Rc::new(ret.clone()));
@@ -310,4 +312,22 @@ pub enum Recorded {
     Lists,
     /// Transactions over registers.
     Registers,
+}
+
+fn arguments(op: &Op) -> Vec<String> {
+    let arguments = match op {
+        Op::Get { key } | Op::Delete { key } => vec![key],
+        Op::Put { key, value } | Op::Append { key, value } | Op::Decide { key, value } => vec![key, value],
+        Op::Cas { key, expected, value } => [key].into_iter().chain(expected).chain([value]).collect(),
+        Op::Scan { from, to } => vec![from, to],
+    };
+    arguments.iter().map(ToString::to_string).collect()
+}
+
+fn results(ret: &Ret) -> Vec<String> {
+    match ret {
+        Ret::Value(value) => value.iter().map(ToString::to_string).collect(),
+        Ret::Pairs(pairs) => pairs.iter().map(|(_, value)| value.to_string()).collect(),
+        Ret::Done | Ret::Swapped(_) => Vec::new(),
+    }
 }

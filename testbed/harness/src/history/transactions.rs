@@ -35,6 +35,23 @@ impl TransactionActions {
             Self::Other => "transaction",
         }
     }
+
+    /// The values that the actions write or read, in order.
+    fn values(&self) -> Vec<u64> {
+        let of_list = |action: &lists::Action| match action {
+            lists::Action::Append { value, .. } => vec![*value],
+            lists::Action::Read { values, .. } => values.clone(),
+        };
+        let of_register = |action: &registers::Action| match action {
+            registers::Action::Write { value, .. } => Some(*value),
+            registers::Action::Read { value, .. } => *value,
+        };
+        match self {
+            Self::Lists(actions) => actions.iter().flat_map(of_list).collect(),
+            Self::Registers(actions) => actions.iter().filter_map(of_register).collect(),
+            Self::Other => Vec::new(),
+        }
+    }
 }
 
 impl fmt::Display for TransactionActions {
@@ -100,6 +117,11 @@ impl Records {
             isolation::Outcome::Unknown => Outcome::Unknown,
         };
         self.count_outcome(now, client, began, &ended);
+        if outcome == isolation::Outcome::Committed {
+            observe::note_data(&self.recorder(), client, |data| {
+                data.results = actions.values().iter().map(ToString::to_string).collect();
+            });
+        }
         observe::complete(&self.recorder(), now, client, &ended, |actions| {
             Rc::new(TransactionActions::clone(actions))
         });

@@ -11,7 +11,7 @@ use std::rc::Rc;
 
 use contract::{Address, ClientId, GroupId, NodeId, Outcome, Time};
 use sim::World;
-use timeline::{Detail, Recorder, Sentence, Text, What};
+use timeline::{Detail, OperationData, Recorder, Sentence, Text, What};
 
 pub use self::fault_words::fault_sentence;
 pub use self::logs::{BadFilter, Filter, Logging};
@@ -64,6 +64,11 @@ pub fn complete<R>(
         Outcome::Fail => timeline.complete(at, client, timeline::Outcome::Failed, None),
         Outcome::Unknown => timeline.complete(at, client, timeline::Outcome::Unknown, None),
     });
+}
+
+/// Adds to the data of a client's open operation, if the timeline keeps such data.
+pub(crate) fn note_data(recorder: &Recorder, client: ClientId, note: impl FnOnce(&mut OperationData)) {
+    recorder.with(|timeline| timeline.operation_data(client).map(note));
 }
 
 /// The recorder, if its timeline keeps events and not only operations.

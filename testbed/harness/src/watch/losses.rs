@@ -43,7 +43,8 @@ impl<R: Replica> JournalSummary<R> {
         });
         let state = self.state.as_deref().filter(|state| !recovered.contains(state));
         entries.or_else(|| {
-            Some(sentence!("the record `{record}`", record = Sentence::content(R::describe(state?))))
+            let record = R::describe(state?);
+            Some(sentence!("the record `{record}`"))
         })
     }
 }

@@ -1,5 +1,6 @@
 //! Lines of text or JSON in words, and the text within binary data.
 
+use contract::Bytes;
 use serde_json::{Map, Value};
 
 use super::decoder::Decoded;
@@ -32,6 +33,11 @@ pub(super) fn of_message(bytes: &[u8]) -> String {
     let typed = || {
         let mut fields: Map<String, Value> = serde_json::from_slice(start(bytes)).ok()?;
         let kind = ["type", "op", "method", "kind"].iter().find_map(|name| fields.remove(*name))?;
+        for value in fields.values_mut() {
+            if let Value::String(text) = value {
+                *text = unpadded(text);
+            }
+        }
         let fields = String::from_iter(fields.iter().map(|(name, value)| format!(" {name}={value}")));
         Some(bounded(&format!("{}{fields}", kind.as_str()?)))
     };
@@ -46,12 +52,18 @@ pub(super) fn of_bytes(bytes: &[u8]) -> String {
     })
 }
 
-/// One of several values. It is in quotes if its ends would be unclear.
+/// One of several values, without a workload's padding. It is in quotes if its ends would be unclear.
 pub(super) fn of_value(bytes: &[u8]) -> String {
     match as_text(bytes) {
-        Some(text) if text.is_empty() || text.contains(char::is_whitespace) => format!("\"{text}\""),
+        Some(text) if text.is_empty() || text.contains(char::is_whitespace) => {
+            format!("\"{}\"", unpadded(text))
+        }
         _ => of_bytes(bytes),
     }
+}
+
+fn unpadded(value: &str) -> String {
+    String::from_utf8_lossy(&Bytes::from(value).without_padding()).into_owned()
 }
 
 /// The runs of printable bytes, as `strings` finds them.

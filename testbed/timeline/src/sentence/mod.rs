@@ -20,7 +20,7 @@ use std::fmt;
 use contract::{Address, Bytes, ClientId, NodeId, Time};
 use serde::{Deserialize, Serialize};
 
-pub use self::people::{passage, rounded_time, without_padding};
+pub use self::people::{passage, rounded_time};
 use crate::NodeNames;
 
 /// A sentence, or a part of one. It has no full stop.
@@ -50,11 +50,9 @@ impl Sentence {
         Self(vec![Part::Value(value.clone())])
     }
 
-    /// The content of a replica's message or record. People see the workload's values in it without their padding.
-    pub fn content(content: impl fmt::Display) -> Self {
-        let content = content.to_string();
-        let plain = without_padding(&content);
-        Self::restated(content, plain)
+    /// A replica's message. People read its [alternate form](contract::same_form).
+    pub fn content(message: impl fmt::Display) -> Self {
+        Self::restated(&message, format!("{message:#}"))
     }
 
     /// A statement whose `exact` words are fixed by traces or files. People read `plain` instead.

@@ -29,12 +29,12 @@ pub fn passage<'a>(sentences: impl IntoIterator<Item = &'a Sentence>, names: &No
     }
     let tells_apart = |digits: &u32| keeps_distinct(&times, |time| round(*time, *digits));
     let digits = (DIGITS_MIN..DIGITS_MAX).find(tells_apart).unwrap_or(DIGITS_MAX);
-    let drops_padding = keeps_distinct(&values, |value| unpadded(value.to_string()));
+    let drops_padding = keeps_distinct(&values, |value| value.without_padding());
     let text = |part: &Part| match part {
         Part::Words(text) | Part::Quote(text) => text.clone(),
         Part::Machine(machine) => names.of(*machine),
         Part::Time(time) => seconds(*time, digits),
-        Part::Value(value) if drops_padding => elided(unpadded(value.to_string())),
+        Part::Value(value) if drops_padding => elided(value.without_padding().to_string()),
         Part::Value(value) => elided(value.to_string()),
         Part::Restated { .. } => unreachable!("plain parts should hold no restatement"),
     };
@@ -44,18 +44,6 @@ pub fn passage<'a>(sentences: impl IntoIterator<Item = &'a Sentence>, names: &No
 /// A time that stands alone, such as `10.368 s`.
 pub fn rounded_time(time: Time) -> String {
     seconds(time, DIGITS_MIN)
-}
-
-/// Drops the padding of the workload's values in the content of a message, where they stand in quotation marks.
-pub fn without_padding(content: &str) -> String {
-    let mut pieces = Vec::from_iter(content.split('"').map(str::to_owned));
-    let values = BTreeSet::from_iter(pieces.iter().skip(1).step_by(2).cloned());
-    if keeps_distinct(&values, |value| unpadded(value.clone())) {
-        for value in pieces.iter_mut().skip(1).step_by(2) {
-            *value = unpadded(std::mem::take(value));
-        }
-    }
-    pieces.join("\"")
 }
 
 fn keeps_distinct<T, Short: Ord>(items: &BTreeSet<T>, shorten: impl Fn(&T) -> Short) -> bool {
@@ -75,22 +63,6 @@ fn seconds(time: Time, digits: u32) -> String {
         0 => format!("{} s", rounded / second),
         _ => format!("{}.{:02$} s", rounded / second, rounded % second, digits as usize),
     }
-}
-
-/// The labels of a value such as `c4.31 ..c12.34 .`. A value that holds anything else stays whole, because it may be
-/// damaged.
-fn unpadded(text: String) -> String {
-    let Some((labels, padding)) = text.rsplit_once(' ') else { return text };
-    let labels = Vec::from_iter(labels.split(' ').map(|label| label.trim_start_matches('.')));
-    let is_intact = text.starts_with('c') && padding.bytes().all(|byte| byte == b'.');
-    if is_intact && labels.iter().all(|label| is_label(label)) { labels.join(" ") } else { text }
-}
-
-/// Whether a word names a client and one of its operations, as `c4.31` does.
-fn is_label(word: &str) -> bool {
-    let is_number = |text: &str| !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit());
-    let numbers = word.strip_prefix('c').and_then(|rest| rest.split_once('.'));
-    numbers.is_some_and(|(client, operation)| is_number(client) && is_number(operation))
 }
 
 /// Elides the middle of a long value, with the padding on both sides of the gap. An escaped value is ASCII.

@@ -15,7 +15,7 @@ use super::figures::FigureSeries;
 use crate::measures::{Representative, representatives};
 use crate::messages::SentMessages;
 use crate::story::{self, Length, Step};
-use crate::words::{elided, phrase, shortened};
+use crate::words::{answer, elided, phrase};
 
 /// How many characters of a text the page keeps.
 const TEXT_MAX: usize = 600;
@@ -45,7 +45,7 @@ struct TextTable {
 
 impl TextTable {
     fn intern(&mut self, text: impl Display) -> i64 {
-        self.intern_whole(shortened(text.to_string(), TEXT_MAX))
+        self.intern_whole(elided(format!("{text:#}"), TEXT_MAX))
     }
 
     fn intern_whole(&mut self, text: String) -> i64 {
@@ -203,7 +203,7 @@ impl TimelineColumns {
             self.operations.took.push(until.0.saturating_sub(operation.invoked.0));
             self.operations.outcome.push(operation.returned.map_or(-1, |(_, outcome)| outcome as i8));
             self.operations.text.push(self.texts.intern(&operation.text));
-            self.operations.result.push(self.texts.intern(operation.result()));
+            self.operations.result.push(self.texts.intern(answer(operation)));
         }
         kept
     }

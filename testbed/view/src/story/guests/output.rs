@@ -35,8 +35,7 @@ pub(super) fn offers(timeline: &Timeline, subject: &Subject, suspects: &[Time]) 
     chosen.extend(ends(with_value, 3, 1).into_iter().map(|line| (line, Relevance::Value)));
     let offer = |(line, relevance): (usize, Relevance)| {
         let (at, event, who, text) = lines[line];
-        let sentence =
-            format!("{} prints {}.", timeline.names.of(who), subject.quote_line(&text.to_string()));
+        let sentence = format!("{} prints {}.", timeline.names.of(who), subject.quote(&text.to_string()));
         (relevance, Reaction::told(at, event, sentence))
     };
     chosen.into_iter().map(offer).collect()

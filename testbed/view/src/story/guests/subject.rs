@@ -1,11 +1,10 @@
-//! Guesses the value that a failure is about, from its operations or from its message.
+//! Guesses the value that a failure is about, from its operations or from a program's complaint.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 
 use contract::{Address, Time};
-use timeline::sentence::without_padding;
-use timeline::{Blame, FindingKind, Operation, Sentence, Timeline};
+use timeline::{Blame, FindingKind, Operation, OperationData, Sentence, Timeline};
 
 use super::transfer::Transfer;
 
@@ -34,31 +33,33 @@ impl Subject {
         let span = |it: &Operation| it.invoked..=it.returned.map_or(blame.at, |(at, _)| at);
         let operations = named.iter().map(|it| (it.client.into(), span(it))).collect();
         let mut subject = Self { operations, until: blame.at, ..Self::default() };
-        match named.split_first() {
-            Some((culprit, witnesses)) => subject.compare(culprit, witnesses),
+        let data = |index: usize| timeline.guests.as_ref()?.operations.get(&index);
+        let data = Vec::from_iter(blame.operations().map(data));
+        match data.split_first() {
+            Some((culprit, witnesses)) => subject.compare(*culprit, witnesses),
             None if matches!(blame.kind(), FindingKind::Liveness | FindingKind::Expectation) => {}
             None => subject.values.extend(named_value(timeline, &blame.statement(), transfers)),
         }
         subject
     }
 
-    fn compare(&mut self, culprit: &Operation, witnesses: &[&Operation]) {
-        let call = culprit.text.to_string();
-        self.key = words(&call).nth(1).map(str::to_owned);
-        let values = |text: &str| {
-            let values =
-                words(text).filter(|word| is_distinctive(word) && Some(*word) != self.key.as_deref());
+    fn compare(&mut self, culprit: Option<&OperationData>, witnesses: &[Option<&OperationData>]) {
+        let Some(culprit) = culprit else { return };
+        self.key = culprit.arguments.iter().flat_map(|it| words(it)).next().map(str::to_owned);
+        let values = |data: &[String]| {
+            let all = data.iter().flat_map(|it| words(it));
+            let values = all.filter(|word| is_distinctive(word) && Some(*word) != self.key.as_deref());
             Vec::from_iter(values.map(str::to_owned))
         };
-        let found = values(&culprit.result());
+        let found = values(&culprit.results);
         let mut seen = BTreeSet::new();
         if let Some(doubled) = found.iter().find(|value| !seen.insert(*value)) {
             self.values = vec![doubled.clone()];
             self.is_doubled = true;
             return;
         }
-        let expected =
-            Vec::from_iter(witnesses.iter().flat_map(|it| values(&format!("{} {}", it.text, it.result()))));
+        let of_witnesses = witnesses.iter().flatten().flat_map(|it| [&it.arguments, &it.results]);
+        let expected = Vec::from_iter(of_witnesses.flat_map(|data| values(data)));
         let missing = expected.iter().rfind(|value| !seen.contains(value));
         self.values = missing.into_iter().chain(found.last()).cloned().collect();
     }
@@ -76,13 +77,8 @@ impl Subject {
         self.operations.iter().any(|(_, span)| span.contains(&at))
     }
 
-    /// Quotes a message, without the padding of the workload's values.
-    pub(super) fn quote(&self, content: &str) -> String {
-        self.quote_line(&without_padding(content))
-    }
-
     /// Quotes a text as it is. Of a long one, it keeps the start and the surroundings of the value.
-    pub(super) fn quote_line(&self, text: &str) -> String {
+    pub(super) fn quote(&self, text: &str) -> String {
         // A backtick would end the quotation, so such a text gets two on each side, as in Markdown.
         let (open, close) = if text.contains('`') { ("`` ", " ``") } else { ("`", "`") };
         if text.len() <= QUOTED_MAX {
