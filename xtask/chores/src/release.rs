@@ -10,8 +10,8 @@ use crate::process::output;
 
 /// The commit of 0.2.0, the oldest release with real servers. Upgrades start from it.
 pub(crate) const BASELINE: &str = "cc2dbea";
-/// The commit of the latest release, 0.3.0. Benchmarks use its scenarios.
-pub(crate) const LATEST: &str = "cf37e02";
+/// The commit of the latest release, 0.4.0. Benchmarks use its scenarios.
+pub(crate) const LATEST: &str = "414a787";
 
 /// Checks a commit out below `target/against`, in a folder with its short name.
 pub(crate) fn checkout(root: &Path, revision: &str) -> io::Result<PathBuf> {
