@@ -63,7 +63,9 @@ pub(crate) fn run(args: &BudgetArgs, term: &Terminal) -> Result<Exit, Problem> {
         ended += 1;
         progress.tick(watch.elapsed(), || RunCounts { runs: ended, violations: 0 });
     });
-    let (mut runs, mut values, mut failure) = (Vec::new(), Vec::new(), None);
+    let mut runs = Vec::new();
+    let mut values = Vec::new();
+    let mut failure = None;
     runner.in_order(
         args.seeds.iter(),
         |seed, limits| scenario.spec(*seed, None).map(|spec| Sample::of(&spec, limits)),

@@ -193,7 +193,7 @@ impl HuntDriver<'_> {
         let round = hunt.round();
         let wanted =
             (round.end - round.start).min(self.args.runs.map_or(u64::MAX, |runs| runs - results.runs));
-        let (time, watch) = (self.time, self.watch);
+        let Self { time, watch, .. } = *self;
         let is_late = || is_over(time, watch);
         let (mut trials, later) = match &self.share {
             Some(share) => share.round(hunt, wanted, &self.runner, &is_late)?,

@@ -166,7 +166,8 @@ impl ReportedLogs {
         let proposed = self.nodes.iter().flat_map(|log| log.after(last.index)).filter_map(membership_of);
         let memberships = BTreeSet::from_iter(proposed.chain([&self.membership]));
         let has_quorum = memberships.iter().any(|it| it.is_quorum(holds));
-        let Some(holder) = self.nodes.iter().find(|log| log.holds(mark)).filter(|_| has_quorum) else {
+        let holder = if has_quorum { self.nodes.iter().find(|log| log.holds(mark)) } else { None };
+        let Some(holder) = holder else {
             let holders = (1..=self.nodes.len() as u16).map(NodeId).filter(|node| holds(*node));
             let ends = (1..)
                 .map(NodeId)

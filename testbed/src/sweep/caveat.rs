@@ -142,7 +142,8 @@ impl Sweep<'_> {
             caveats.push(Caveat::Unfinished { runs, first, why: why.clone() });
         }
         if undecided.inconclusive > 0 {
-            let (runs, seeds) = (undecided.inconclusive, undecided.inconclusive_seeds.clone());
+            let runs = undecided.inconclusive;
+            let seeds = undecided.inconclusive_seeds.clone();
             caveats.push(Caveat::Inconclusive { runs, seeds });
         }
         caveats.extend(totals.is_unanswered().then_some(Caveat::NoOperationAnswered));

@@ -9,7 +9,8 @@ pub(super) fn check(member: &Member, source: &SourceFile<'_>) -> Vec<String> {
     let mut complaints = Vec::new();
     for (key, is_used) in [("test", has_unit_test(source.text)), ("doctest", has_doctest(source.text))] {
         if is_used && is_off(member, key) {
-            let (path, folder) = (source.path, &member.folder);
+            let path = source.path;
+            let folder = &member.folder;
             complaints
                 .push(format!("{path}: a test never runs, because {folder}/Cargo.toml has `{key} = false`"));
         }

@@ -104,7 +104,8 @@ impl<'a> Grader<'a> {
 
     /// The failure of the lowest seed.
     fn first_failure(&self, scenario: &Scenario, seeds: &Seeds) -> Result<Option<FailedRun>, Problem> {
-        let (bug, limits, cpu_time) = (self.bug, self.limits, self.args.timeout);
+        let Self { bug, limits, .. } = *self;
+        let cpu_time = self.args.timeout;
         let runner = interrupt::runner(&self.pool).with_limits(move || {
             let mut memory = limits.watch();
             let mut time = cpu_watch(cpu_time);
@@ -128,7 +129,8 @@ impl<'a> Grader<'a> {
                 fs::create_dir_all(&self.args.out).and_then(|()| interrupt::defer(|| fs::write(&path, text)));
             written.map_err(|error| Problem::Write(path.clone(), error)).map(|()| path)
         };
-        let (seed, file) = (run.seed, write("toml", &scenario.source().text)?);
+        let seed = run.seed;
+        let file = write("toml", &scenario.source().text)?;
         if run.extent == RunExtent::Unfinished {
             return Ok(TestFailure { seed, ending: run.ending, scenario: file, saved: None });
         }

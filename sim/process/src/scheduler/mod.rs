@@ -142,7 +142,8 @@ pub(crate) struct Interrupted;
 /// The life of a thread.
 impl Scheduler {
     fn enter(&self, task: &Task, next: State) {
-        let (id, state) = (task.id, task.state());
+        let id = task.id;
+        let state = task.state();
         // A thread can end within its own call, which then still runs up to its next wait.
         if state == State::Ended && next != State::Running {
             return;

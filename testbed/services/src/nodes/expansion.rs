@@ -125,8 +125,9 @@ impl Expander {
             let processes = service.processes.iter().flat_map(|process| &process.versions);
             let of_test = self.commands.test_on(node).into_iter().flat_map(|test| test.commands());
             let own = processes.chain(service.rules.steps()).chain(of_test).chain(operators.iter().copied());
-            let own =
-                own.filter(|_| self.commands.container(node).is_none()).map(|text| self.command(text, node));
+            // A container's programs come from its image.
+            let own = if self.commands.container(node).is_none() { own.collect() } else { Vec::new() };
+            let own = own.into_iter().map(|text| self.command(text, node));
             for command in
                 own.chain(self.commands.client.command.iter().map(|text| self.client_command(text, node)))
             {
@@ -238,8 +239,8 @@ impl Expander {
 
     /// Gives a command the variables and the `PATH` of a node.
     pub(crate) fn equipped(&self, mut command: Command, node: NodeId) -> Command {
-        let of_sdk = SDK_VARIABLES.into_iter().filter(|_| self.takes_assertions);
-        let of_sdk = of_sdk.map(|(name, value)| (name.to_owned(), value.to_owned()));
+        let of_sdk = if self.takes_assertions { &SDK_VARIABLES[..] } else { &[] };
+        let of_sdk = of_sdk.iter().map(|&(name, value)| (name.to_owned(), value.to_owned()));
         command.environment.extend(of_sdk.clone());
         if let Some(folder) = self.commands.shelf.as_ref().and_then(|shelf| shelf.python_drivers.as_ref()) {
             let folder = self.project.guest_path(&folder.to_string_lossy());

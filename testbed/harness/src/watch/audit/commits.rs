@@ -68,10 +68,10 @@ impl CommitHistory {
     fn check_quorum<R: Replica>(&self, node: NodeId, ledger: &Ledger<R>, index: Index) -> Result<(), Breach> {
         let Some(entry) = ledger.get(index) else { return Ok(()) };
         // A leader of Raft counts by the latest membership in its log, and one of ZAB by the one before the entry.
-        let later = ledger.memberships.range(index..).map(|(_, membership)| membership);
-        let later = later.filter(|_| ledger.shape == LogShape::Chain);
-        let mut memberships = std::iter::once(self.membership_at(index.prev())).chain(later);
-        if memberships.any(|it| it.is_quorum(|voter| self.holders.binary_search(&(entry.id, voter)).is_ok()))
+        let mut later = ledger.memberships.range(index..).map(|(_, membership)| membership);
+        let holds = |voter| self.holders.binary_search(&(entry.id, voter)).is_ok();
+        if self.membership_at(index.prev()).is_quorum(holds)
+            || ledger.shape == LogShape::Chain && later.any(|it| it.is_quorum(holds))
         {
             return Ok(());
         }

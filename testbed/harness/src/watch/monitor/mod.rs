@@ -87,7 +87,7 @@ macro_rules! monitors {
 
         impl MonitorSet {
             pub(crate) fn new(names: &[String], $log: LogShape, $nodes: usize) -> Self {
-                Self { $($module: $create.filter(|_| names.iter().any(|name| name == $name)),)* }
+                Self { $($module: if names.iter().any(|name| name == $name) { $create } else { None },)* }
             }
 
             /// Passes each monitor to `check`, and each broken invariant to `report`, with the monitor's name.
