@@ -76,6 +76,7 @@ fn shrinking_removes_machine_settings_that_the_failure_does_not_need() {
     let shrunk = shrink(&plan.expect("one of the seeds should fail"), Effort::default(), &InTurn, |_| true)
         .expect("the plan should fail");
     assert_eq!(shrunk.plan.machine(), None);
+    assert!(shrunk.runs < 20_000, "a failure without faults should need few draws, but took {}", shrunk.runs);
 }
 
 #[test]
