@@ -6,7 +6,6 @@ mod summary;
 mod variants;
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Mutex;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -14,7 +13,7 @@ use testbed::batch::RunLimits;
 use testbed::compare::{Cell, Conclusion, Outcome, Setting, Variants, engine_memory};
 use testbed::metrics::METRICS;
 use testbed::report::Ending;
-use testbed::show::{self, Curves};
+use testbed::show::{self, CurvePoints, Curves};
 use testbed::timeline::Keep;
 use testbed::view::measures;
 use testbed::{RunContext, RunSpec, Seed};
@@ -34,8 +33,6 @@ use crate::text::{bytes, count};
 use crate::thread_pool::ThreadPool;
 use crate::views;
 use crate::{float_bits, interrupt};
-
-const POISONED: &str = "a comparison worker panicked while holding the lock";
 
 /// The results of all variants, each in the same seed order.
 struct Comparison<'a> {
@@ -168,11 +165,8 @@ fn compare<'a>(
     let Experiment { cells, seeds, .. } = &experiment;
     let watch = Stopwatch::start();
     let total = usize::try_from(seeds.len()).unwrap_or(usize::MAX).saturating_mul(cells.len());
-    let mut curves = Vec::new();
-    if args.page.is_wanted() {
-        let interval = measures::interval(experiment.specs[0].until);
-        curves.resize_with(cells.len(), || Mutex::new(Curves::new(interval)));
-    }
+    let interval = args.page.is_wanted().then(|| measures::interval(experiment.specs[0].until));
+    let mut curves = interval.map_or_else(Vec::new, |interval| vec![Curves::new(interval); cells.len()]);
     let pool = ThreadPool::of(args.jobs);
     let mut line = ProgressLine::new(term);
     let mut ended = 0;
@@ -187,10 +181,17 @@ fn compare<'a>(
         tasks,
         |&(seed, cell), limits| {
             let spec = cells[cell].scenario.spec(seed, args.changes.bug);
-            spec.map(|spec| run_cell(&spec, curves.get(cell), limits))
+            spec.map(|spec| run_cell(&spec, interval, limits))
         },
         Option::is_none,
-        |run| runs.extend(run),
+        |run| {
+            let Some(mut run) = run else { return };
+            // The points of all runs would take much memory, so add them at once.
+            if let Some(points) = run.points.take() {
+                curves[runs.len() % cells.len()].add_points(&points);
+            }
+            runs.push(run);
+        },
     )?;
     drop(runner);
     // The variants are compared seed by seed. So drop a seed that did not run in every variant.
@@ -205,7 +206,6 @@ fn compare<'a>(
         measured[cell].push(run.measured);
         whole_runs[cell].push(run.whole);
     }
-    let curves = curves.into_iter().map(|curves| curves.into_inner().expect(POISONED)).collect();
     let mut variants = Variants::new(cells.iter().map(Cell::name).collect(), measured);
     variants.needs_answers = cells.iter().any(|cell| cell.scenario.has_clients());
     Ok(Comparison {
@@ -229,6 +229,7 @@ struct CellRun {
     measured: Outcome,
     #[serde(with = "ExactOutcome")]
     whole: Outcome,
+    points: Option<CurvePoints>,
 }
 
 /// The released JSON of an outcome has `null` for both NaN and infinity.
@@ -241,17 +242,21 @@ struct ExactOutcome {
     wrong: Option<String>,
 }
 
-/// If `curves` is given, adds the run to them. Returns `None` if the run is cancelled.
-fn run_cell(spec: &RunSpec, curves: Option<&Mutex<Curves>>, limits: &RunLimits<'_>) -> Option<CellRun> {
+/// With an `interval`, the result has points for curves. Returns `None` if the run is cancelled.
+fn run_cell(spec: &RunSpec, interval: Option<Duration>, limits: &RunLimits<'_>) -> Option<CellRun> {
     let context = RunContext::default();
-    let run = match curves {
-        None => limits.run(spec, context).ok()?,
-        Some(curves) => {
+    let (run, points) = match interval {
+        None => (limits.run(spec, context).ok()?, None),
+        Some(interval) => {
             let (run, timeline) =
                 show::record_within(spec, context, Keep::OPERATIONS, None, &mut limits.watch()).ok()?;
-            curves.lock().expect(POISONED).add(&timeline);
-            run
+            (run, Some(CurvePoints::of(&timeline, interval)))
         }
     };
-    Some(CellRun { measured: Outcome::measured(&run), whole: Outcome::of(&run.report), ending: run.ending })
+    Some(CellRun {
+        measured: Outcome::measured(&run),
+        whole: Outcome::of(&run.report),
+        ending: run.ending,
+        points,
+    })
 }
