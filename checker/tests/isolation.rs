@@ -590,21 +590,3 @@ fn snapshot_isolation_agrees_with_brute_force() {
         "unbalanced sample: {isolated} of {judged} histories are snapshot isolated"
     );
 }
-
-#[test]
-fn cycle_has_one_clause_for_each_step_whatever_its_keys_are_called() {
-    let recording = seedbed_checker::formats::edn::read(
-        r#"{:type :invoke, :process 0, :f :txn, :value [[:append "a; b" 1]], :time 10}
-           {:type :ok,     :process 0, :f :txn, :value [[:append "a; b" 1]], :time 20}
-           {:type :invoke, :process 1, :f :txn, :value [[:r "a; b" nil]],    :time 30}
-           {:type :ok,     :process 1, :f :txn, :value [[:r "a; b" []]],     :time 40}"#,
-    );
-    let recording = recording.expect("the history should parse");
-    let decided = recording.decide_transactions::<Action>(Budget::default());
-    let decision = decided.expect("the history should be well formed").decision;
-    let stale = decision.violation(Level::StrictSerializable.into()).expect("the read should be stale");
-    assert_eq!(
-        decision.clauses(stale),
-        ["T0 had returned when T1 was invoked", "T1 read a; b before T0 appended 1 to it"]
-    );
-}

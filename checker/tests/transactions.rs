@@ -1,6 +1,7 @@
 //! Tests recorded transactions: parsing, the errors for malformed histories, and round trips.
 
 use crate::database::{Database, Isolation, as_registers};
+use seedbed_checker::Budget;
 use seedbed_checker::formats::{FormatError, Kind, LocatedTransactions, Recording, edn, jsonl};
 use seedbed_checker::generate::Draw;
 use seedbed_checker::isolation::lists::Action::{Append, Read};
@@ -370,4 +371,22 @@ fn transaction_events_out_of_order_are_rejected() {
     let error = Recording::of_transactions(&backwards)
         .expect_err("a return before its invocation should be rejected");
     assert!(matches!(error, FormatError::NotInvoked { line: 2, process: 1 }), "{error}");
+}
+
+#[test]
+fn cycle_has_one_clause_for_each_step_whatever_its_keys_are_called() {
+    let recording = edn::read(
+        r#"{:type :invoke, :process 0, :f :txn, :value [[:append "a; b" 1]], :time 10}
+           {:type :ok,     :process 0, :f :txn, :value [[:append "a; b" 1]], :time 20}
+           {:type :invoke, :process 1, :f :txn, :value [[:r "a; b" nil]],    :time 30}
+           {:type :ok,     :process 1, :f :txn, :value [[:r "a; b" []]],     :time 40}"#,
+    );
+    let recording = recording.expect("the history should parse");
+    let decided = recording.decide_transactions::<lists::Action>(Budget::default());
+    let decision = decided.expect("the history should be well formed").decision;
+    let stale = decision.violation(Level::StrictSerializable.into()).expect("the read should be stale");
+    assert_eq!(
+        decision.clauses(stale),
+        ["T0 had returned when T1 was invoked", "T1 read a; b before T0 appended 1 to it"]
+    );
 }
