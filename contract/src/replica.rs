@@ -432,6 +432,11 @@ pub trait Replica: Clone + Debug + Eq + Hash + Send + Sync + Sized + 'static {
         None
     }
 
+    /// Whether the protocol itself gave a message's wire size. If it gives none in a run, its bytes are not compared.
+    fn has_own_size(_message: &Self::Message) -> bool {
+        true
+    }
+
     /// What a message vouches for. The monitor `acknowledged-durable` checks it.
     fn acknowledgement(_message: &Self::Message) -> Option<Acknowledgement> {
         None

@@ -87,6 +87,10 @@ impl<P: Protocol> Replica for Adapted<P> {
     type Timer = Timer<P::Timer>;
     type Record = Record<Text<P::State>>;
 
+    fn has_own_size(message: &Self::Message) -> bool {
+        matches!(message, Message::Said { message: Text(message), size } if *size != size_of_val(message))
+    }
+
     fn start(
         cluster: &Cluster<P::Options>,
         durable: Recovered<Self::Record>,
