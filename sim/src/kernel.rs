@@ -171,7 +171,9 @@ impl Kernel {
             network: Network::new(&config.net, &config.links, keys, addresses),
             timers: Timers::new(endpoints.len()),
             sleepers: Slab::default(),
-            disks: (1..=config.nodes).map(|node| Disk::new(&config.disk, &keys, node.into())).collect(),
+            disks: (1..=config.nodes)
+                .map(|node| Disk::new(settings.disk_of(NodeId(node), config), &keys, node.into()))
+                .collect(),
             requests: Slab::default(),
             requests_made: 0,
             controls: Slab::default(),

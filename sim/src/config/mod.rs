@@ -101,6 +101,9 @@ pub struct WorldSettings {
     /// ("safe file flush" in Pillai and others, OSDI 2014). fsync(2) does not promise it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sync_covers_name: bool,
+    /// The nodes whose disks differ from [`WorldConfig::disk`].
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub node_disks: Vec<(NodeId, DiskConfig)>,
     /// The limit of each node's page cache. Without it, reads are free, and each write goes to the device at once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub page_cache: Option<PageCache>,
@@ -138,6 +141,11 @@ pub struct WorldSettings {
 }
 
 impl WorldSettings {
+    /// The disk of a node.
+    pub fn disk_of<'a>(&'a self, node: NodeId, config: &'a WorldConfig) -> &'a DiskConfig {
+        self.node_disks.iter().find(|(owner, _)| *owner == node).map_or(&config.disk, |(_, disk)| disk)
+    }
+
     /// Whether a disk with this persistence follows the rules of real ext4.
     pub fn is_ext4(&self, persistence: Persistence) -> bool {
         self.ext4 && persistence == Persistence::Ext4Ordered
