@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use testbed::RunSpec;
 use testbed::report::{Ending, Explanation, FaultLog, FiredFault, GuestReport, NodeAnswers, Violation};
-use testbed::spec::MaelstromSpec;
+use testbed::spec::{MaelstromSpec, Place};
 use testbed::timeline::NodeNames;
 use testbed::timeline::sentence::rounded_time;
-use testbed::{Bug, Report, RunResult, Verdict};
+use testbed::{Bug, NodeId, Report, RunResult, Verdict};
 
 use crate::properties;
 use crate::term::{OutputStream, Style, Terminal};
@@ -172,6 +172,17 @@ fn cluster(spec: &RunSpec) -> String {
     }
 }
 
+/// The zone of each node, and its number in the scenario if that differs.
+fn places(spec: &RunSpec) -> String {
+    let place = |node: NodeId| {
+        let Place { listed_as, zone, .. } = spec.place_of(node);
+        let zone = zone.map_or(String::new(), |zone| format!(" in {zone}"));
+        let number = if listed_as == node { String::new() } else { format!(" (the scenario's {listed_as})") };
+        format!("{node}{zone}{number}")
+    };
+    Vec::from_iter((1..=spec.world.nodes).map(NodeId).map(place)).join(", ")
+}
+
 /// The whole report of a run that took `took` on this machine.
 pub(crate) fn report(
     spec: &RunSpec,
@@ -189,6 +200,9 @@ pub(crate) fn report(
     let bug = report.bug.map_or(String::new(), |bug| format!(", with the bug {bug} planted"));
     line("scenario", format!("{}, seed {}{bug}", report.scenario, report.seed));
     line("cluster", cluster(spec));
+    if !spec.places.is_empty() {
+        line("nodes", places(spec));
+    }
     line("verdict", verdict(&report.verdict, out, term));
     let simulated = Duration::from_nanos(report.simulated.0);
     line(
@@ -264,7 +278,7 @@ pub(crate) fn report(
         line("response", percentiles("response") + ", from arrival");
     }
     if measurements.includes_preload() && report.verdict == Verdict::Ok {
-        line("warning", "the preload outlasted the warm-up; give it more time with `preload`".to_owned());
+        line("warning", "the preload outlasted the warm-up; write `preload = true`".to_owned());
     }
     for warning in warnings {
         line("warning", warning.sentence().for_people(&names));

@@ -1,6 +1,6 @@
 //! `seedbed compare` without `--vary`, its conclusions and its tables.
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use crate::command::TestDir;
 
@@ -49,16 +49,17 @@ fn variant_whose_preload_is_too_slow_gets_no_rank_before_the_table() {
     dir.write("store.toml", STORE);
     let line =
         "compare store.toml --seeds 0..2 --set workload.preload=500ms --vary disk.profile=nvme,hdd --json";
-    let compared = dir.line(line).exits(1);
+    let compared = dir.line(line).exits(3);
     let conclusion = &compared.json()["conclusion"];
     assert_eq!((&conclusion["unranked"], &conclusion["best"]), (&json!(["hdd"]), &json!({})));
     let first = compared.err.lines().nth(2).unwrap_or_default();
     assert!(
-        first.starts_with("hdd has no rank, because 2 of 2 runs failed: the preload"),
+        first.starts_with("hdd has no rank, because 2 of 2 runs were inconclusive: the preload"),
         "{}",
         compared.err
     );
     assert!(compared.err.contains("  disk.flush: "), "{}", compared.err);
+    dir.line(&line.replace("500ms", "true")).exits(0);
 }
 
 #[test]
@@ -92,4 +93,104 @@ fn protocols_show_their_different_defaults_and_take_one_time_to_suspect_a_leader
     let run = "run small.toml --json --set cluster.suspect-after=150ms --set cluster.options.heartbeat-interval=9ms";
     let options = json!({ "election-timeout": ["150ms", "300ms"], "heartbeat-interval": "9ms" });
     assert_eq!(dir.line(run).exits(0).json()["plan"]["options"], options);
+}
+
+const FAILOVER: &str = "name = 'failover'\nbudget.time = '8s'\nworkload = [{ keys = 20, rate = 200 }]\n\
+    cluster = { nodes = 3, clients = 20, suspect-after = '300ms' }\n\
+    fault = [{ name = 'harmless', kind = 'pause', at = '2s', for = '1ms', target = '@follower' },\n\
+             { name = 'death', kind = 'crash', at = '5s', target = '@leader', restart-after = '2s' }]";
+
+/// The sentences of a comparison's notes.
+fn notes(document: &Value) -> String {
+    let notes = document["conclusion"]["notes"].as_array().expect("the notes should be a list");
+    String::from_iter(notes.iter().map(|note| format!("{} {}\n", note["metrics"], note["text"])))
+}
+
+#[test]
+fn each_listed_fault_has_its_own_outage_and_shows_over_time() {
+    let dir = TestDir::new("compare-faults");
+    dir.write("failover.toml", FAILOVER);
+    let compared =
+        dir.line("compare failover.toml --vary cluster.protocol=raft,zab --seeds 0..8 --json").exits(0);
+    assert!(compared.err.contains("recovery from death"), "{}", compared.err);
+    let raft = &compared.json()["cells"][0];
+    let cost = |fault: usize, name: &str| raft["faults"][fault][name]["mean"].as_f64().expect("a mean");
+    assert_eq!((cost(0, "outage_ms"), cost(0, "recovery_ms")), (0.0, 0.0));
+    let (outage, recovery) = (cost(1, "outage_ms"), cost(1, "recovery_ms"));
+    assert!(250.0 < outage && outage < recovery && recovery < 2000.0, "{outage} and {recovery}");
+    assert_eq!(raft["over_time"]["faults"], json!([[2.0, "harmless"], [5.0, "death"]]));
+    let intervals = raft["over_time"]["intervals"].as_array().expect("the intervals should be a list");
+    let idle =
+        Vec::from_iter(intervals.iter().filter(|it| it["throughput"] == 0.0).map(|it| it["second"].as_f64()));
+    assert!(idle.len() > 3 && idle.iter().all(|at| (Some(5.0)..Some(6.0)).contains(at)), "{idle:?}");
+}
+
+#[test]
+fn remaining_differences_stand_beside_the_metrics_that_they_affect() {
+    let dir = TestDir::new("compare-notes");
+    dir.write("failover.toml", FAILOVER);
+    let notes_of = |metric: &str, more: &str| {
+        let line =
+            format!("compare failover.toml --seeds 0..2 --json --set compare.metrics=['{metric}'] {more}");
+        notes(&dir.line(&line).exits(0).json())
+    };
+    let protocols = "--vary cluster.protocol=raft,zab,vr";
+    let speed = notes_of("throughput", &format!("{protocols} --set net.loss=0.01"));
+    assert!(speed.contains("log of vr is in memory") && speed.contains("streams of zab resend"), "{speed}");
+    let elections = notes_of("elections", protocols);
+    assert!(elections.contains("but after 300ms in zab") && elections.contains("init-limit"), "{elections}");
+    assert!(!elections.contains("in memory"), "{elections}");
+    assert_eq!(notes_of("throughput", "--vary cluster.protocol=raft,multi-paxos"), "");
+    let engines = notes_of("throughput", "--vary engine.compression=none,lz4");
+    assert!(engines.contains("no read reached a disk") && engines.contains("mostly padding"), "{engines}");
+}
+
+#[test]
+fn regions_get_a_warm_up_for_their_election_and_show_their_leaders() {
+    let dir = TestDir::new("compare-regions");
+    dir.write(
+        "wan.toml",
+        "name = 'wan'\nbudget.time = '12s'\ncluster = { nodes = 3, clients = 9 }\nnet.regions = 'aws'\n\
+         workload = [{ rate = 10 }]\ncompare.metrics = ['throughput']",
+    );
+    let line = "compare wan.toml --vary cluster.protocol=raft,zab --seeds 0..3 --json";
+    let fair =
+        dir.line(&format!("{line} --set cluster.suspect-after=1s --set workload.retry-after=1s")).exits(0);
+    assert!(
+        fair.err.contains("Leaders of raft and zab: california 33 %, canada 33 %, ireland 33 %."),
+        "{}",
+        fair.err
+    );
+    assert_eq!(notes(&fair.json()), "");
+    let careless = "--set cluster.suspect-after=130ms --set workload.retry-after=100ms --set cluster.first-leader=any \
+                    --set budget.warm-up=1ms";
+    let careless = notes(&dir.line(&format!("{line} {careless}")).exits(0).json());
+    for part in ["different places", "suspect-after` above 136ms", "workload.retry-after", "budget.warm-up"] {
+        assert!(careless.contains(part), "`{part}` is missing in:\n{careless}");
+    }
+}
+
+#[test]
+fn slower_variant_does_not_hide_an_outage_behind_its_own_threshold() {
+    let dir = TestDir::new("compare-threshold");
+    dir.write(
+        "paused.toml",
+        "name = 'paused'\nbudget.time = '6s'\ncluster = { nodes = 1, protocol = 'solo', clients = 100 }\n\
+         workload = [{ rate = 100, retry-after = '2s', timeout = '3s' }]\n\
+         fault = [{ kind = 'pause', at = '3s', for = '400ms', target = 'n1' }]\ncompare.metrics = ['total outage']",
+    );
+    let compared =
+        dir.line("compare paused.toml --vary net.latency=1ms,150ms --seeds 0..3 --json").exits(0).json();
+    assert_eq!(compared["conclusion"]["best"], json!({}));
+    assert!(notes(&compared).contains("count as no outage"), "{}", notes(&compared));
+}
+
+#[test]
+fn table_of_runs_comes_with_the_unit_of_each_column() {
+    let dir = TestDir::new("compare-units");
+    dir.line("compare small.toml --vary net.loss=0 --seeds 0 --csv runs.csv").exits(0);
+    let (runs, units) = (dir.read("runs.csv"), dir.read("runs.units.csv"));
+    let columns = Vec::from_iter(units.lines().skip(1).filter_map(|line| line.split(',').next()));
+    assert_eq!(runs.lines().next(), Some(&*columns.join(",")));
+    assert!(units.contains("\nlatency_p50,ms,whole run\n") && units.contains("\nwarm_dropped,%,"), "{units}");
 }

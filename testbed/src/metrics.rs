@@ -18,6 +18,7 @@ pub struct Metric {
     /// A smaller difference does not matter, however large its share is.
     pub(crate) floor: f64,
     precondition: Option<Precondition>,
+    why_unranked: Option<&'static str>,
 }
 
 /// What a run needs for a metric to mean something.
@@ -29,6 +30,11 @@ struct Precondition {
 
 const LEADER: Precondition =
     Precondition { about: "a protocol with a leader", holds: Measurements::had_leader };
+
+const TRUE_SIZES: Precondition = Precondition {
+    about: "the true size of each message, from the protocol's `wire_size`",
+    holds: |run| !run.has_false_sizes(),
+};
 
 /// Until then, an engine only appends to its log.
 const FULL_MEMTABLE: Precondition = Precondition {
@@ -60,7 +66,7 @@ const fn cost(
     measure: &'static str,
     per: &'static [&'static str],
 ) -> Metric {
-    Metric { name, unit, is_gain: false, measure, per, floor: 0.0, precondition: None }
+    Metric { name, unit, is_gain: false, measure, per, floor: 0.0, precondition: None, why_unranked: None }
 }
 
 const fn gain(
@@ -86,10 +92,13 @@ pub const METRICS: &[Metric] = &[
     cost("longest outage", "ms", "longest-unavailable-ms", &[]).above(20.0),
     cost("total outage", "ms", "unavailable-ms", &[]).above(20.0),
     cost("elections", "", "elections", &[]).above(0.5).needing(LEADER),
-    cost("longest without leader", "ms", "longest-leaderless-ms", &[]).above(20.0).needing(LEADER),
+    cost("longest without leader", "ms", "longest-leaderless-ms", &[])
+        .above(20.0)
+        .needing(LEADER)
+        .unranked("a leader that is cut off counts until it steps down"),
     cost("catch-up", "ms", "catch-up-ms", &[]).above(2.0),
     cost("messages per operation", "", "peer-messages", OPERATION),
-    cost("bytes per operation", "", "peer-bytes", OPERATION),
+    cost("bytes per operation", "", "peer-bytes", OPERATION).needing(TRUE_SIZES),
     cost("fsyncs per operation", "", "disk-flushes", OPERATION).above(0.02),
     cost("write amplification", "", "write-amplification", &[]).needing(FULL_MEMTABLE),
     cost("read amplification", "", "read-amplification", &[]).above(0.02),
@@ -114,6 +123,15 @@ impl Metric {
 
     const fn needing(self, precondition: Precondition) -> Self {
         Self { precondition: Some(precondition), ..self }
+    }
+
+    const fn unranked(self, why: &'static str) -> Self {
+        Self { why_unranked: Some(why), ..self }
+    }
+
+    /// The reason why no variant is best in it. `None` for a metric that ranks.
+    pub fn why_unranked(&self) -> Option<&'static str> {
+        self.why_unranked
     }
 
     /// Its value for a run. It is not finite if the run has none, or lacks what the metric [needs](Self::needs).

@@ -1,6 +1,7 @@
 //! The measures of experiments, and the settings that they respond to.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use contract::kv::Op;
 use contract::{Bytes, EventKind, Time};
@@ -161,10 +162,65 @@ fn ycsb_d_inserts_keys_and_reads_the_latest() {
 }
 
 #[test]
-fn comparison_refuses_a_run_whose_preload_outlasts_the_warm_up() {
-    let wrong = |set| Outcome::measured(&run(STORE, set)).wrong;
-    assert_eq!(wrong(&[]), None);
-    assert_eq!(wrong(&["disk.profile=hdd", "workload.preload=1ms", "budget.warm-up=1ms"]).iter().count(), 1);
+fn preload_that_outlasts_the_warm_up_is_inconclusive() {
+    let short = ["disk.profile=hdd", "workload.preload=1ms", "budget.warm-up=1ms"];
+    assert_eq!(Outcome::measured(&run(STORE, &[])).wrong, None);
+    assert!(
+        matches!(run(STORE, &short).report.verdict, Verdict::Inconclusive { what } if what.contains("preload"))
+    );
+    // A sweep may delay a preload with its faults. Only a comparison minds that.
+    let paused = format!("{STORE}fault = [{{ kind = 'pause', at = '1ms', for = '2s', target = 'n1' }}]");
+    let paused = run(&paused, &["workload.timeout=3s"]);
+    assert!(paused.report.verdict == Verdict::Ok && Outcome::measured(&paused).wrong.is_some());
+}
+
+#[test]
+fn loaded_run_has_every_key_and_its_whole_time_on_any_disk() {
+    let text = format!("{STORE}fault = [{{ kind = 'pause', at = '2s', for = '1ms', target = 'n1' }}]");
+    let loaded = |disk| {
+        let set =
+            ["workload.preload=true", "cluster.nodes=3", "cluster.protocol=raft", "workload.timeout=100ms"];
+        let run = run(&text, &[&set[..], &[disk]].concat());
+        assert_eq!(run.report.verdict, Verdict::Ok);
+        let early = run.history.events().iter().filter(|event| event.time <= run.load_start);
+        let written = early.filter(|event| matches!(event.kind, EventKind::Return(contract::Outcome::Ok(_))));
+        assert_eq!(written.count(), 500);
+        assert_eq!(run.spec_time(run.faults.faults[0].at), Time(2_000_000_000));
+        assert_eq!(run.spec_time(run.report.simulated), Time(3_000_000_000));
+        let arrivals = run.history.events().iter().filter(|event| matches!(event.kind, EventKind::Invoke(_)));
+        (run.load_start, arrivals.map(|event| run.spec_time(event.time)).nth(500))
+    };
+    let (fast, slow) = (loaded("disk.profile=nvme-plp"), loaded("disk.profile=hdd"));
+    assert!(slow.0 > fast.0 && fast.1 > Some(Time::ZERO), "{fast:?} and {slow:?}");
+    assert_eq!(fast.1, slow.1, "the first operation of the load should arrive at the same time");
+}
+
+#[test]
+fn slow_operations_are_no_outage_but_a_stopped_server_is() {
+    let slow = [
+        "cluster.nodes=1",
+        "cluster.protocol=solo",
+        "net.latency=150ms",
+        "workload.rate=3",
+        "budget.time=30s",
+    ];
+    let slow = [&slow[..], &["workload.retry-after=5s", "workload.timeout=5s"]].concat();
+    let names = ["unavailable-ms", "outage-ms"];
+    assert_eq!(measure(CLUSTER, &slow, names), [0.0, 0.0]);
+    let paused = format!("{CLUSTER}fault = [{{ kind = 'pause', at = '10s', for = '3s', target = 'n1' }}]");
+    for outage in measure(&paused, &slow, names) {
+        assert_near(outage, 3000.0, 0.2);
+    }
+    assert_eq!(run(CLUSTER, &slow).report.availability.total, Duration::ZERO);
+}
+
+#[test]
+fn slow_disk_of_one_node_matters_only_if_every_quorum_has_it() {
+    let median =
+        |set: &[&str]| measure(CLUSTER, &[set, &["workload.rate=20"]].concat(), ["latency-p50-ms"])[0];
+    let one = median(&["disk.nodes.n3=hdd", "cluster.first-leader=n1"]);
+    let two = median(&["disk.nodes={ n2 = 'hdd', n3 = 'hdd' }", "cluster.first-leader=n1"]);
+    assert!(one < 4.0 && two > 2.0 * one, "{one} and {two} ms");
 }
 
 #[test]
@@ -189,6 +245,9 @@ fn mistakes_in_experiments_name_their_remedy() {
         (&["disk.read-ahead=1MiB"], "give `page-cache`, too"),
         (&["disk.page-cache=1KiB"], "at least 64KiB"),
         (&["workload.mix=ycsb-g"], "ycsb-"),
+        (&["disk.nodes.n4=hdd"], "unknown node `n4`"),
+        (&["cluster.first-leader=n3", "cluster.learners=1"], "no node that can lead"),
+        (&["net.regions=aws", "cluster.first-leader=irland"], "ireland"),
         (&["compare.vary=disk.profile"], "give `values`, too"),
     ] {
         let error = refused(CLUSTER, set);

@@ -10,12 +10,10 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use testbed::batch::RunLimits;
-use testbed::compare::{Cell, Conclusion, Outcome, Setting, Variants, engine_memory};
+use testbed::compare::{Cell, Conclusion, Outcome, OverTime, RunFacts, Setting, Variants, engine_memory};
 use testbed::metrics::METRICS;
 use testbed::report::Ending;
-use testbed::show::{self, CurvePoints, Curves};
-use testbed::timeline::Keep;
-use testbed::view::measures;
+use testbed::show::Curves;
 use testbed::{RunContext, RunSpec, Seed};
 
 use self::variants::Experiment;
@@ -28,7 +26,7 @@ use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::scenarios;
 use crate::stopwatch::Stopwatch;
-use crate::term::Terminal;
+use crate::term::{OutputStream, Terminal};
 use crate::text::{bytes, count};
 use crate::thread_pool::ThreadPool;
 use crate::views;
@@ -41,8 +39,12 @@ struct Comparison<'a> {
     variants: Variants,
     /// The released figures of each variant, which include the warm-up.
     whole_runs: Vec<Vec<Outcome>>,
-    /// The curves of each variant; empty unless a report was requested.
+    /// The service times of each variant. They are empty unless a report was requested.
     curves: Vec<Curves>,
+    /// The first seed of each variant.
+    over_time: Vec<OverTime>,
+    /// The length of their intervals.
+    interval: Duration,
     /// The first run with bad input.
     bad_input: Option<Problem>,
     interrupted: bool,
@@ -80,9 +82,27 @@ impl Comparison<'_> {
     }
 
     fn conclusion(&self) -> Conclusion {
+        self.claims().with_notes(&self.variants, &self.experiment.specs, &self.experiment.chosen)
+    }
+
+    /// The conclusion without its leaders and its notes.
+    fn claims(&self) -> Conclusion {
         match self.experiment.is_matrix() {
             true => self.variants.conclude_matrix(&self.metrics(), &self.experiment.axes),
             false => self.variants.conclude(&self.metrics(), self.experiment.varies_load()),
+        }
+    }
+
+    fn exit(&self) -> Exit {
+        let count = self.variants.names.len();
+        if self.interrupted {
+            Exit::Interrupted
+        } else if (0..count).any(|variant| self.variants.has_violation(variant)) {
+            Exit::Violation
+        } else if self.variants.ranked().len() < count {
+            Exit::Inconclusive
+        } else {
+            Exit::Holds
         }
     }
 
@@ -139,22 +159,16 @@ pub(crate) fn run(args: &CompareArgs, term: &Terminal) -> Result<Exit, Problem> 
     if args.json {
         term.json(&export::document(&comparison));
     }
-    if let Some(path) = &args.csv {
-        interrupt::defer(|| export::write_csv(path, &comparison))
-            .map_err(|error| Problem::Write(path.clone(), error.into()))?;
-    }
+    let units = args.csv.as_deref().map(|path| interrupt::defer(|| export::write_csv(path, &comparison)));
+    let units = units.transpose()?.flatten();
     let out = Terminal::people(args.json);
     term.write(out, &summary::text(&comparison, out, term));
-    args.page.write(term, || vec![page::chapter(&comparison).pack(None, 1)])?;
-    if let Some(problem) = comparison.bad_input {
-        return Err(problem);
+    if let Some(units) = units {
+        term.write(OutputStream::Stderr, &format!("units       {}\n", units.display()));
     }
-    let wrong = comparison.variants.outcomes.iter().flatten().any(|outcome| outcome.wrong.is_some());
-    Ok(match (comparison.interrupted, wrong) {
-        (true, _) => Exit::Interrupted,
-        (false, true) => Exit::Violation,
-        (false, false) => Exit::Holds,
-    })
+    args.page.write(term, || vec![page::chapter(&comparison).pack(None, 1)])?;
+    let exit = comparison.exit();
+    comparison.bad_input.map_or(Ok(exit), Err)
 }
 
 fn compare<'a>(
@@ -165,8 +179,9 @@ fn compare<'a>(
     let Experiment { cells, seeds, .. } = &experiment;
     let watch = Stopwatch::start();
     let total = usize::try_from(seeds.len()).unwrap_or(usize::MAX).saturating_mul(cells.len());
-    let interval = args.page.is_wanted().then(|| measures::interval(experiment.specs[0].until));
-    let mut curves = interval.map_or_else(Vec::new, |interval| vec![Curves::new(interval); cells.len()]);
+    let interval =
+        OverTime::interval(experiment.specs.iter().map(|spec| spec.until).max().unwrap_or_default());
+    let mut curves = vec![Curves::new(interval); cells.len()];
     let pool = ThreadPool::of(args.jobs);
     let mut line = ProgressLine::new(term);
     let mut ended = 0;
@@ -181,15 +196,15 @@ fn compare<'a>(
         tasks,
         |&(seed, cell), limits| {
             let spec = cells[cell].scenario.spec(seed, args.changes.bug);
-            spec.map(|spec| run_cell(&spec, interval, limits))
+            let interval = (seed == seeds.get(0)).then_some(interval);
+            spec.map(|spec| run_cell(&spec, args.page.is_wanted(), interval, limits))
         },
         Option::is_none,
         |run| {
             let Some(mut run) = run else { return };
-            // The points of all runs would take much memory, so add them at once.
-            if let Some(points) = run.points.take() {
-                curves[runs.len() % cells.len()].add_points(&points);
-            }
+            // The service times of all runs would take much memory, so add them at once.
+            let latencies = std::mem::take(&mut run.latencies_us).into_iter().map(Duration::from_micros);
+            curves[runs.len() % cells.len()].add_latencies(latencies);
             runs.push(run);
         },
     )?;
@@ -197,6 +212,8 @@ fn compare<'a>(
     // The variants are compared seed by seed. So drop a seed that did not run in every variant.
     runs.truncate(runs.len() - runs.len() % cells.len());
     let (mut measured, mut whole_runs) = (vec![Vec::new(); cells.len()], vec![Vec::new(); cells.len()]);
+    let mut facts = vec![Vec::new(); cells.len()];
+    let over_time = runs.iter_mut().take(cells.len()).filter_map(|run| run.over_time.take()).collect();
     let mut bad_input = None;
     for (cell, run) in (0..cells.len()).cycle().zip(runs) {
         if bad_input.is_none() {
@@ -205,15 +222,18 @@ fn compare<'a>(
         }
         measured[cell].push(run.measured);
         whole_runs[cell].push(run.whole);
+        facts[cell].push(run.facts);
     }
     let mut variants = Variants::new(cells.iter().map(Cell::name).collect(), measured);
     variants.needs_answers = cells.iter().any(|cell| cell.scenario.has_clients());
     Ok(Comparison {
         args,
         experiment,
-        variants,
+        variants: variants.with_facts(facts),
         whole_runs,
         curves,
+        over_time,
+        interval,
         bad_input,
         interrupted: end.is_interrupted,
         took: watch.elapsed(),
@@ -229,7 +249,10 @@ struct CellRun {
     measured: Outcome,
     #[serde(with = "ExactOutcome")]
     whole: Outcome,
-    points: Option<CurvePoints>,
+    facts: RunFacts,
+    /// The service times after the warm-up.
+    latencies_us: Vec<u64>,
+    over_time: Option<OverTime>,
 }
 
 /// The released JSON of an outcome has `null` for both NaN and infinity.
@@ -242,21 +265,25 @@ struct ExactOutcome {
     wrong: Option<String>,
 }
 
-/// With an `interval`, the result has points for curves. Returns `None` if the run is cancelled.
-fn run_cell(spec: &RunSpec, interval: Option<Duration>, limits: &RunLimits<'_>) -> Option<CellRun> {
-    let context = RunContext::default();
-    let (run, points) = match interval {
-        None => (limits.run(spec, context).ok()?, None),
-        Some(interval) => {
-            let (run, timeline) =
-                show::record_within(spec, context, Keep::OPERATIONS, None, &mut limits.watch()).ok()?;
-            (run, Some(CurvePoints::of(&timeline, interval)))
-        }
-    };
+/// With an `interval`, the result has the run over time. Returns `None` if the run is cancelled.
+fn run_cell(
+    spec: &RunSpec,
+    keeps_latencies: bool,
+    interval: Option<Duration>,
+    limits: &RunLimits<'_>,
+) -> Option<CellRun> {
+    let run = limits.run(spec, RunContext::default()).ok()?;
+    let mut latencies_us = Vec::new();
+    if keeps_latencies {
+        latencies_us
+            .extend(run.measurements.operations().filter_map(|it| Some(it.service?.as_micros() as u64)));
+    }
     Some(CellRun {
         measured: Outcome::measured(&run),
         whole: Outcome::of(&run.report),
+        facts: RunFacts::of(&run),
+        latencies_us,
+        over_time: interval.map(|interval| OverTime::of(&run, interval)),
         ending: run.ending,
-        points,
     })
 }

@@ -50,13 +50,13 @@ pub use harness::recording::NotRecorded;
 pub use harness::system::{
     Laggard, Phases, Recovery, Remains, Review, System, SystemProfile, inject, node_taken_down,
 };
-pub use harness::vacuity::SILENCE;
+pub use harness::vacuity::{SHORT_PRELOAD, SILENCE};
 pub use history::order::RequestOf;
 pub use history::records;
 pub use history::records::{Recorded, TransactionHistory};
 pub use measure::words::Named;
 pub use observe::trail;
-pub use report::measurements::Measurements;
+pub use report::measurements::{EndedOperation, Measurements};
 pub use report::{cost, limit, panics, usual};
 pub use spec::RunSpec;
 pub use spec::{arrivals, plan, saved};

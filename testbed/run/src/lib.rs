@@ -20,7 +20,9 @@ pub use harness::{
     Agenda, Harness, Measurements, Named, NotRecorded, Recorded, Request, RequestOf, RunContext, RunResult,
     RunSpec, SystemUnderTest, TraceSink, TransactionHistory, inject, node_taken_down,
 };
-pub use harness::{Laggard, Phases, Recovery, Remains, Review, System, SystemProfile};
+pub use harness::{
+    EndedOperation, Laggard, Phases, Recovery, Remains, Review, SHORT_PRELOAD, System, SystemProfile,
+};
 pub use harness::{
     arrivals, audit, cost, coverage, limit, measure, monitor, nemesis, observe, panics, plan, records,
     report, saved, shell, spec, stability, trail, usual, watch, workload,

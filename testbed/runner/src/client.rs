@@ -25,6 +25,9 @@ pub use harness::records::Records;
 /// The timer for the next arrival, or for a pause of the final reads. All other timers of a client belong to its session.
 const ARRIVAL: TimerId = TimerId(0);
 
+/// The shortest timeout of a write in the start-up. A write that timed out might leave its key without a value.
+const PRELOAD_TIMEOUT: Duration = Duration::from_secs(60);
+
 /// One client.
 pub(crate) struct KvClientDriver {
     me: ClientId,
@@ -73,8 +76,40 @@ impl KvClientDriver {
             only: spec.only.as_ref().map(|only| arrivals_of_client(only, me)),
             queued: VecDeque::new(),
         };
-        client.await_arrival();
+        if spec.starts_loaded() {
+            client.preload(spec);
+        } else {
+            client.await_arrival();
+        }
         client
+    }
+
+    /// Writes this client's share of the keys. Further arrivals wait for [`Self::begin_load`].
+    fn preload(&mut self, spec: &RunSpec) {
+        self.timeout = self.timeout.max(PRELOAD_TIMEOUT);
+        for _ in 0..spec.preloads_of(self.me) {
+            self.queue_arrival();
+        }
+        self.invoke_next();
+    }
+
+    /// Starts the arrivals after a start-up. The times of this spec count from the start of the run.
+    pub(crate) fn begin_load(&mut self, spec: &RunSpec) {
+        self.timeout = spec.plan_of(self.me).timeout;
+        self.load_end = spec.load_end();
+        self.agenda.begin_load(spec);
+        self.arrivals = Arrivals::new(spec, self.me);
+        for _ in 0..self.arrived {
+            self.arrivals.next_gap();
+        }
+        self.await_arrival();
+    }
+
+    fn queue_arrival(&mut self) {
+        if self.only.as_ref().is_none_or(|only| only.contains(&self.arrived)) {
+            self.queued.push_back((self.arrived, self.env.now()));
+        }
+        self.arrived += 1;
     }
 
     fn await_arrival(&mut self) {
@@ -90,10 +125,7 @@ impl KvClientDriver {
         }
         self.is_load_over = self.env.now() >= self.load_end;
         if !self.is_load_over {
-            if self.only.as_ref().is_none_or(|only| only.contains(&self.arrived)) {
-                self.queued.push_back((self.arrived, self.env.now()));
-            }
-            self.arrived += 1;
+            self.queue_arrival();
             self.await_arrival();
         }
         if self.under_way.is_none() {

@@ -50,6 +50,13 @@ impl AnyClient {
         clients
     }
 
+    pub(crate) fn begin_load(&mut self, spec: &RunSpec) {
+        match self {
+            Self::Operations(client) => client.begin_load(spec),
+            Self::Tasks(_) | Self::Sql => unreachable!("only a key-value workload has a preload"),
+        }
+    }
+
     pub(crate) fn on_response(&mut self, from: Address, response: Response<AnyAnswer>) {
         match self {
             Self::Operations(client) => client.on_response(from, response),

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use run::RunSpec;
 use serde::Serialize;
 
+use super::notes::{self, Note};
 use super::variants::Ranking;
 use super::wording::{figure, grouped, listed, range};
 use super::{Axis, Variants};
 use crate::metrics::{METRICS, Metric};
-use crate::report::Availability;
 
 /// A cluster keeps up with a load if it drops less, in percent, beyond what it drops at any load. Faults drop
 /// operations at every load, and those in flight at the end count as dropped.
@@ -16,8 +17,6 @@ const DROPPED_MAX: f64 = 2.0;
 /// A variant that drops more, in percent, does less work than the scenario asks for.
 const OVERLOADED: f64 = 10.0;
 
-/// A Poisson process with this many answers in the shortest outage leaves such a gap after one answer in 3 000.
-const ANSWERS_PER_GAP: f64 = 8.0;
 /// The paths whose values users want to choose between. In a matrix, the other axes are their circumstances.
 const SUBJECTS: [&str; 2] = ["cluster.protocol", "cluster.engine"];
 
@@ -25,7 +24,7 @@ const SUBJECTS: [&str; 2] = ["cluster.protocol", "cluster.engine"];
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Conclusion {
-    /// The warnings and all claims, as one text.
+    /// The warnings, all claims and the notes, as one text.
     pub sentence: String,
     /// For each metric with a clear difference: the variants ahead of all that the best one beats clearly.
     pub best: BTreeMap<&'static str, Vec<String>>,
@@ -39,6 +38,10 @@ pub struct Conclusion {
     pub claims: Vec<String>,
     /// The claims about one axis of a matrix, for each combination of the other axes.
     pub groups: Vec<Group>,
+    /// Sentences on where the leaders were, if the nodes differ.
+    pub leaders: Vec<String>,
+    /// The remaining differences between the variants that affect the claims.
+    pub notes: Vec<Note>,
 }
 
 /// The variants of a matrix that differ in only one axis.
@@ -61,10 +64,29 @@ impl Group {
 }
 
 impl Conclusion {
+    /// Adds the leaders, and the notes on each metric that has a winner or is `chosen`. `specs` has one run of each variant.
+    #[must_use]
+    pub fn with_notes(mut self, variants: &Variants, specs: &[RunSpec], chosen: &[usize]) -> Self {
+        let bests = || {
+            self.groups.iter().map(|group| &group.best).chain(self.groups.is_empty().then_some(&self.best))
+        };
+        let matters = |(index, metric): &(usize, &Metric)| {
+            chosen.contains(index)
+                || bests().any(|best| best.contains_key(metric.name))
+                || (self.overload.is_some() && metric.name == "throughput")
+        };
+        let metrics =
+            Vec::from_iter(METRICS.iter().enumerate().filter(matters).map(|(_, metric)| metric.name));
+        self.notes = notes::notes(variants, specs, &metrics);
+        self.leaders = variants.leader_sentences();
+        self.with_sentence()
+    }
+
     fn with_sentence(mut self) -> Self {
         let groups = self.groups.iter().flat_map(|group| [group.heading(), group.claims.join(" ")]);
         let own = self.warnings.iter().chain(&self.claims).cloned();
-        self.sentence = Vec::from_iter(own.chain(groups)).join(" ");
+        self.sentence =
+            Vec::from_iter(own.chain(groups).chain(self.notes.iter().map(Note::to_string))).join(" ");
         self
     }
 }
@@ -72,6 +94,8 @@ impl Conclusion {
 impl Variants {
     /// Concludes from the metrics at these indices. `are_loads` says that the variants are rising rates of operations.
     pub fn conclude(&self, metrics: &[usize], are_loads: bool) -> Conclusion {
+        let metrics =
+            &Vec::from_iter(metrics.iter().copied().filter(|it| METRICS[*it].why_unranked().is_none()));
         let ranked = self.ranked();
         let (unranked, warnings) = (0..self.names.len())
             .filter_map(|variant| Some((self.names[variant].clone(), self.why_unranked(variant)?)))
@@ -91,7 +115,6 @@ impl Variants {
             conclusion.best.insert(METRICS[*metric].name, self.names_of(&leading));
         }
         conclusion.warnings.extend(self.overload_warning(&ranked));
-        conclusion.warnings.extend(self.outage_warning(metrics, &ranked));
         conclusion.claims = match ranked[..] {
             [] => vec!["No variant has a rank.".to_owned()],
             [only] => vec![format!("Only {} has a rank, so there is no winner.", self.names[only])],
@@ -115,7 +138,8 @@ impl Variants {
         let names = others.remove(subject).values;
         let group = |(cells, set): (Vec<usize>, Vec<String>)| {
             let outcomes = cells.iter().map(|cell| self.outcomes[*cell].clone()).collect();
-            let Conclusion { best, claims, .. } = Self::new(names.clone(), outcomes).conclude(metrics, false);
+            let line = Self { needs_answers: self.needs_answers, ..Self::new(names.clone(), outcomes) };
+            let Conclusion { best, claims, .. } = line.conclude(metrics, false);
             Group { set, best, claims }
         };
         let groups = Axis::lines(axes, subject).into_iter().zip(Axis::combinations(&others)).map(group);
@@ -129,10 +153,12 @@ impl Variants {
         let cause = flawed.first()?.wrong.as_deref().unwrap_or("no operation is answered after the warm-up");
         let name = &self.names[variant];
         let runs = self.outcomes[variant].len();
-        Some(format!("{name} has no rank, because {} of {runs} runs failed: {cause}.", flawed.len()))
+        let is_inconclusive = !self.facts[variant].is_empty() && !self.has_violation(variant);
+        let verb = if is_inconclusive { "were inconclusive" } else { "failed" };
+        Some(format!("{name} has no rank, because {} of {runs} runs {verb}: {cause}.", flawed.len()))
     }
 
-    fn names_of(&self, variants: &[usize]) -> Vec<String> {
+    pub(super) fn names_of(&self, variants: &[usize]) -> Vec<String> {
         variants.iter().map(|variant| self.names[*variant].clone()).collect()
     }
 
@@ -154,21 +180,6 @@ impl Variants {
             format!(
                 "{subject} only {completed} % of the offered operations. The costs are those of that smaller load, \
                  and response times may grow with the length of the run."
-            )
-        })
-    }
-
-    /// Slow and rare answers leave gaps that count as outages, although the service is healthy.
-    fn outage_warning(&self, metrics: &[usize], ranked: &[usize]) -> Option<String> {
-        let shows_outages = metrics.iter().any(|metric| METRICS[*metric].name == "total outage");
-        let gap_millis = Availability::OUTAGE_MIN.as_secs_f64() * 1e3;
-        let rate = ANSWERS_PER_GAP / Availability::OUTAGE_MIN.as_secs_f64();
-        let has_gaps =
-            |it: &usize| self.mean("service p50", *it) > gap_millis && self.mean("throughput", *it) < rate;
-        (shows_outages && ranked.iter().any(has_gaps)).then(|| {
-            format!(
-                "The total outage may include healthy time, because ordinary operations take over {gap_millis} ms. \
-                 Raise the rate and the number of clients until the throughput exceeds {rate} op/s."
             )
         })
     }
@@ -309,11 +320,19 @@ mod tests {
 
     #[test]
     fn conclusion_names_every_win() {
-        let metrics = Vec::from_iter((0..METRICS.len()).filter(|metric| *metric != DROPPED));
+        let is_ranked = |metric: &usize| *metric != DROPPED && METRICS[*metric].why_unranked().is_none();
+        let metrics = Vec::from_iter((0..METRICS.len()).filter(is_ranked));
         let sentence = variants(&[("a", [100.0; 3]), ("b", [200.0; 3])]).conclude(&metrics, false).sentence;
         // A metric without a winner is named too, but has no figures.
         let is_win = |metric: &&usize| sentence.contains(&format!("{} (", METRICS[**metric].name));
         assert_eq!(metrics.iter().find(|metric| !is_win(metric)), None);
+    }
+
+    #[test]
+    fn time_without_a_leader_has_no_winner() {
+        let metric = Metric::index("longest without leader").expect("the metric should be in the table");
+        let sentence = variants(&[("a", [100.0; 3]), ("b", [900.0; 3])]).conclude(&[metric], false).sentence;
+        assert_eq!(sentence, "No variant is clearly better by a tenth.");
     }
 
     #[test]

@@ -9,20 +9,34 @@
 //! ```
 //! A [measure](crate::measure) is a number over a window of a run. Sampling it for a comparison adds no event, so it
 //! changes no digest. A [metric](crate::metrics) adds a unit and a direction.
+//!
+//! A difference that the user did not vary is [removed](fair_settings), or becomes a [`Note`] on the metrics that it affects.
 
 mod conclusion;
+mod facts;
+mod fairness;
+mod leaders;
+mod notes;
+mod outages;
+mod over_time;
 mod settings;
 mod variants;
 mod wording;
 
 use contract::Seed;
-use run::RunResult;
+use run::{RunResult, RunSpec, SHORT_PRELOAD};
 use serde::Serialize;
 
 pub use self::conclusion::{Conclusion, Group};
+pub use self::facts::RunFacts;
+pub use self::fairness::fair_settings;
+pub use self::notes::Note;
+pub use self::outages::FaultCost;
+pub use self::over_time::{Interval, OverTime};
 pub use self::settings::{Setting, engine_memory};
 pub use self::variants::Variants;
 use crate::metrics::METRICS;
+use crate::plan::Kind;
 use crate::report::{Report, TransactionCounts, Verdict};
 use crate::scenario::{Scenario, ScenarioError};
 
@@ -169,12 +183,24 @@ impl Outcome {
 
     /// The outcome of a run after its warm-up.
     pub fn measured(RunResult { report, measurements, .. }: &RunResult) -> Self {
-        let overrun = measurements
-            .includes_preload()
-            .then(|| "the preload outlasts the warm-up, so give it more time with `preload`".to_owned());
+        let overrun = measurements.includes_preload().then_some(SHORT_PRELOAD);
+        let free_bytes = (measurements.has_false_sizes() && do_bytes_take_time(measurements.spec()))
+            .then_some(
+                "bytes take time here, but its messages lack their true size, so implement `wire_size`",
+            );
         let figures = METRICS.iter().map(|metric| metric.of(measurements)).collect();
-        Self { seed: report.seed, figures, wrong: Self::of(report).wrong.or(overrun) }
+        Self {
+            seed: report.seed,
+            figures,
+            wrong: Self::of(report).wrong.or(overrun.or(free_bytes).map(str::to_owned)),
+        }
     }
+}
+
+fn do_bytes_take_time(spec: &RunSpec) -> bool {
+    spec.world.net.bandwidth.is_some()
+        || spec.world.cpu.ps_per_byte > 0
+        || spec.faults().any(|fault| fault.action.kind == Kind::Throttle)
 }
 
 /// A mean with its confidence interval.

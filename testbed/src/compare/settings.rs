@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 use std::fmt;
+use std::ops::RangeInclusive;
+use std::time::Duration;
 
 use contract::kv::Op;
 use run::RunSpec;
@@ -54,6 +56,18 @@ pub fn engine_memory(spec: &RunSpec) -> Option<usize> {
     registry::engine_memory(&spec.engine).map(|(memtable, cache)| memtable + cache)
 }
 
+/// The silence after which the followers of a run suspect their leader.
+pub(super) fn suspicion(spec: &RunSpec) -> Option<RangeInclusive<Duration>> {
+    (registry::find(&spec.system.name)?.options.suspicion)(&spec.system.options)
+}
+
+pub(super) fn suspicion_text(spec: &RunSpec) -> Option<String> {
+    let silence = suspicion(spec)?;
+    // A third of the time may have been rounded.
+    let millis = [silence.start(), silence.end()].map(|it| (it.as_secs_f64() * 1e3).round() as u64);
+    Some(Vec::from_iter(BTreeSet::from(millis).into_iter().map(|it| format!("{it}ms"))).join(" to "))
+}
+
 fn differing<'a>(variants: impl Iterator<Item = (&'a String, &'a RunSpec)>) -> Vec<Setting> {
     let all = variants.flat_map(|(name, spec)| {
         settings(spec).into_iter().map(move |(path, value)| (path, (value, name.clone())))
@@ -66,13 +80,10 @@ fn differing<'a>(variants: impl Iterator<Item = (&'a String, &'a RunSpec)>) -> V
 fn settings(spec: &RunSpec) -> Vec<(String, String)> {
     let mut settings = Vec::new();
     let mut add = |path: &str, value: String| settings.push((path.to_owned(), value));
+    if let Some(silence) = suspicion_text(spec) {
+        add("cluster.suspect-after", silence);
+    }
     if let Some(protocol) = registry::find(&spec.system.name) {
-        if let Some(silence) = (protocol.options.suspicion)(&spec.system.options) {
-            // A third of the time may have been rounded.
-            let millis = [silence.start(), silence.end()].map(|it| (it.as_secs_f64() * 1e3).round() as u64);
-            let ends = Vec::from_iter(BTreeSet::from(millis).into_iter().map(|it| format!("{it}ms")));
-            add("cluster.suspect-after", ends.join(" to "));
-        }
         for (name, value) in (protocol.options.completed)(&spec.system.options) {
             add(&format!("cluster.options.{name}"), option_text(&value));
         }
@@ -98,7 +109,7 @@ fn settings(spec: &RunSpec) -> Vec<(String, String)> {
     settings
 }
 
-fn option_text(value: &Value) -> String {
+pub(super) fn option_text(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),
         Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(option_text)).join(", ")),

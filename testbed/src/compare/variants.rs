@@ -1,6 +1,6 @@
 //! The outcomes of a comparison's variants, and which of their differences are clear.
 
-use super::{Difference, Estimate, Outcome};
+use super::{Difference, Estimate, Outcome, RunFacts};
 use crate::metrics::{METRICS, Metric};
 
 /// A smaller share of the larger mean is no difference to speak of, however many seeds confirm it.
@@ -16,6 +16,8 @@ pub struct Variants {
     pub outcomes: Vec<Vec<Outcome>>,
     /// Whether a run must answer operations. A user's own test may have none.
     pub needs_answers: bool,
+    /// For each variant, the facts of each run. They are missing unless they were [added](Self::with_facts).
+    pub(super) facts: Vec<Vec<RunFacts>>,
 }
 
 /// The variants that have a value of one metric, by their indices. The first list is not empty, nor is the last.
@@ -35,7 +37,8 @@ impl Variants {
     /// If their numbers differ, or there are none.
     pub fn new(names: Vec<String>, outcomes: Vec<Vec<Outcome>>) -> Self {
         assert!(!names.is_empty() && names.len() == outcomes.len(), "each variant needs a name and outcomes");
-        Self { names, outcomes, needs_answers: true }
+        let facts = vec![Vec::new(); names.len()];
+        Self { names, outcomes, needs_answers: true, facts }
     }
 
     /// A variant's value of the metric at an index of [`METRICS`].
@@ -51,7 +54,8 @@ impl Variants {
     /// Whether the whole confidence interval of two variants' difference lies beyond a tenth of the larger mean.
     pub fn differ(&self, metric: usize, variant: usize, other: usize) -> bool {
         let paired = self.difference(metric, variant, other).paired;
-        paired.mean.abs() - paired.half_width > self.margin(metric, variant, other)
+        let is_clear = paired.mean.abs() - paired.half_width > self.margin(metric, variant, other);
+        is_clear && METRICS[metric].why_unranked().is_none()
     }
 
     /// Whether some ranked variant has a value that matters.
@@ -69,6 +73,11 @@ impl Variants {
         let throughput = index("throughput");
         let has_worked = |outcome: &Outcome| !self.needs_answers || outcome.figures[throughput] > 0.0;
         self.outcomes[variant].iter().filter(|it| it.wrong.is_some() || !has_worked(it)).collect()
+    }
+
+    /// Whether a run of a variant has a violation. It knows that only from the runs' [facts](Self::with_facts).
+    pub fn has_violation(&self, variant: usize) -> bool {
+        self.facts[variant].iter().any(|run| run.is_violation)
     }
 
     /// A variant's mean of the metric with this name.
@@ -103,6 +112,6 @@ impl Variants {
     }
 }
 
-fn index(metric: &str) -> usize {
+pub(super) fn index(metric: &str) -> usize {
     Metric::index(metric).expect("the metric should be in the table")
 }

@@ -6,6 +6,7 @@
 pub(crate) mod branch;
 mod checks;
 mod engine;
+mod first_leader;
 mod maelstrom;
 pub(crate) mod schedule;
 mod workloads;
@@ -67,11 +68,16 @@ pub(super) fn hash(text: &str) -> u64 {
 
 impl Scenario {
     /// The run of one seed, with a bug planted if one is named. The same scenario, seed and bug always give the same
-    /// spec.
+    /// spec. To place a first leader, it runs the protocol for a moment.
     ///
     /// # Errors
     /// If the protocol refuses the options that this seed draws.
     pub fn spec(&self, seed: Seed, bug: Option<Bug>) -> Result<RunSpec, ScenarioError> {
+        self.spec_as_listed(seed, bug).map(|spec| self.with_first_leader(spec))
+    }
+
+    /// The run of one seed, in which each node has the scenario's number.
+    pub(crate) fn spec_as_listed(&self, seed: Seed, bug: Option<Bug>) -> Result<RunSpec, ScenarioError> {
         let file = &self.file;
         let choices = RandomStreams(Keys::new(seed));
         let cluster = &file.cluster;
@@ -115,7 +121,7 @@ impl Scenario {
             clients,
             net,
             links,
-            disk: self.disk(choices),
+            disk: self.disk(file.disk.profile.text, choices),
             clock_skew: choices.make("clock.skew", &file.clock.skew),
             clock_drift_ppm: choices.make("clock.drift", &file.clock.drift),
             cpu: CpuConfig {
@@ -164,6 +170,8 @@ impl Scenario {
             spec.settings.guest_memory = memory.and_then(NonZeroU64::new);
         }
         spec.settings.sync_covers_name = file.disk.sync_covers_name;
+        spec.settings.node_disks =
+            self.places.disks.iter().map(|(node, profile)| (*node, self.disk(profile, choices))).collect();
         spec.settings.page_cache = self.page_cache(choices);
         spec.settings.extent_bytes = self.extent_bytes(choices);
         spec.settings.per_entry =
@@ -397,10 +405,10 @@ impl Scenario {
         NonZeroU64::new(given.or(disk.page_cache.as_ref().map(|_| 1 << 20))?)
     }
 
-    fn disk(&self, choices: RandomStreams) -> DiskConfig {
+    fn disk(&self, profile: &str, choices: RandomStreams) -> DiskConfig {
         let disk = &self.file.disk;
         let mut config =
-            config::disk_profile(disk.profile.text).expect("the profile name was validated during parsing");
+            config::disk_profile(profile).expect("the profile name was validated during parsing");
         let fields = [
             ("disk.read", &disk.read, &mut config.read),
             ("disk.write", &disk.write, &mut config.write),

@@ -1,12 +1,14 @@
 //! Draws the workloads of a run.
 
 use std::num::NonZeroU32;
+use std::time::Duration;
 
 use contract::kv::Op;
 
 use super::RandomStreams;
 use crate::plan::{KvMix, WorkloadPlan, nano};
 use crate::registry;
+use crate::scenario::preload::Preload;
 use crate::scenario::sections::Workload;
 use crate::scenario::{Scenario, numbered};
 use crate::spec::{KeyAccess, KeyDistribution};
@@ -46,7 +48,12 @@ fn key_access(name: &str, given: &Workload, is_sql: bool, choices: RandomStreams
     let scan_length =
         given.scan_length.as_ref().map(|given| choices.make(&path("scan-length"), &given.value));
     access.scan_length = scan_length.or(access.scan_length);
-    access.preload = given.preload.as_ref().map(|given| choices.make(&path("preload"), &given.value));
+    access.preload = match &given.preload.value {
+        Preload::Off => None,
+        Preload::StartUp => Some(Duration::ZERO),
+        Preload::Timed(length) => Some(choices.make(&path("preload"), length)),
+    };
+    access.starts_loaded = matches!(given.preload.value, Preload::StartUp);
     access.tide =
         given.tide.as_ref().and_then(|given| NonZeroU32::new(choices.make(&path("tide"), &given.value)));
     access.writes_per_key = NonZeroU32::new(match &given.writes_per_key {

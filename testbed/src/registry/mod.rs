@@ -4,8 +4,8 @@ use std::fmt;
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::sync::{Once, PoisonError, RwLock};
 
-use contract::FailureModel;
 use contract::kv::Op;
+use contract::{Channel, FailureModel};
 #[cfg(feature = "explore")]
 use explore::{Exploration, Explored};
 use run::commands::{self, SYSTEM_NAME};
@@ -57,6 +57,8 @@ pub struct Protocol {
     pub failures: FailureModel,
     /// The values from which swarms draw its options: see [`contract::ProtocolOptions::RANGES`].
     pub ranges: &'static [(&'static str, &'static str)],
+    /// The links between its replicas. `None` for a system that is no protocol.
+    pub(crate) channel: Option<Channel>,
     pub(crate) options: OptionReader,
     launcher: RunLauncher,
     /// `None` if the system cannot be explored.
@@ -179,6 +181,7 @@ const fn entry(named: Named, launcher: RunLauncher) -> Protocol {
         replicates: false,
         failures: FailureModel::MINORITY,
         ranges: &[],
+        channel: None,
         options: OptionReader::OPAQUE,
         launcher,
         #[cfg(feature = "explore")]
@@ -207,6 +210,11 @@ pub(crate) fn operations(name: &str, given: Option<&CommandSpec>) -> (Vec<&'stat
 /// Whether a name is that of a program.
 pub(crate) fn is_program(name: &str) -> bool {
     find(name).is_some_and(Protocol::is_program)
+}
+
+/// Whether a name is that of a protocol, which runs on the built-in cluster.
+pub(crate) fn is_protocol(name: &str) -> bool {
+    find(name).is_some_and(|system| system.channel.is_some())
 }
 
 /// Why the nodes of a system cannot have SQL clients. `None` if they can.

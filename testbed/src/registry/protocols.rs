@@ -58,6 +58,7 @@ const fn describe<R: Replica>(about: &'static str, run: RunFn) -> Protocol {
         replicates: matches!(R::ANSWERS, Answers::Service),
         failures: R::FAILURES,
         ranges: R::Options::RANGES,
+        channel: Some(R::CHANNEL),
         options: OptionReader {
             completed: |given| table(checked_options::<R>(given)),
             suspicion: |given| checked_options::<R>(given).suspicion(),

@@ -12,6 +12,7 @@ use super::fault::{self, FaultSpec, SwarmSpec};
 use super::fault_details::SwarmOperator;
 use super::hardware::{check_guest_size, check_machine, check_page_cache};
 use super::latency::Latency;
+use super::preload::Preload;
 use super::scalar::{ByteSize, RandomizableField, ScalarValue};
 use super::sections::{Cluster, Engine, File, Workload};
 use super::{calls, maelstrom, sql};
@@ -70,7 +71,7 @@ pub(super) fn check(
     check_engine(&file.engine, problems);
     check_page_cache(&file.disk, problems);
     check_guest_size(&file.cpu, problems);
-    check_phases(file, problems);
+    check_phases(file, commands, problems);
     super::comparison::check(&file.compare, problems);
     check_machine(file, problems);
     if let Some(unit) = file.disk.torn_unit.as_ref().filter(|unit| !is_power_of_two(unit, 1..=4096)) {
@@ -220,18 +221,27 @@ fn check_service(file: &File, problems: &mut ProblemList) {
 }
 
 /// Checks that the preload and the warm-up leave time to measure.
-fn check_phases(file: &File, problems: &mut ProblemList) {
-    let preloads = file.workloads.iter().filter_map(|workload| workload.value.preload.as_ref());
+fn check_phases(file: &File, commands: Option<&CommandSpec>, problems: &mut ProblemList) {
+    let mut preloads = file.workloads.iter().map(|workload| &workload.value.preload);
+    if let Some(preload) = preloads.find(|it| matches!(it.value, Preload::StartUp))
+        && (commands.is_some() || !registry::is_protocol(file.cluster.protocol.text))
+    {
+        let message = "only protocols preload before the run's time begins";
+        problems.add_with_help::<()>(preload.span.clone(), message, "give a duration, such as \"2s\"");
+    }
+    let preloads = file.workloads.iter().map(|workload| &workload.value.preload);
+    let preload = preloads.map(|it| (it.value.longest(), &it.span)).max_by_key(|(length, _)| *length);
+    let warm_up = file.budget.warm_up.as_ref().map(|it| (it.value.max(), &it.span));
     let (mut passed, end) = (Duration::ZERO, file.budget.time.value.min());
-    for phase in preloads.max_by_key(|preload| preload.value.max()).into_iter().chain(&file.budget.warm_up) {
-        passed += phase.value.max();
+    for (length, span) in preload.filter(|(length, _)| !length.is_zero()).into_iter().chain(warm_up) {
+        passed += length;
         if passed >= end {
             let message = format!(
                 "this phase ends at {}, and the run at {}",
                 format_duration(passed),
                 format_duration(end)
             );
-            problems.add_with_help::<()>(phase.span.clone(), message, "lengthen `budget.time`");
+            problems.add_with_help::<()>(span.clone(), message, "lengthen `budget.time`");
             return;
         }
     }
@@ -244,7 +254,7 @@ fn check_key_access(workload: &Workload, serves: &[&str], problems: &mut Problem
         distribution.as_ref().map(|it| &it.span),
         inserts.as_ref().map(|it| &it.span),
         scan_length.as_ref().map(|it| &it.span),
-        preload.as_ref().map(|it| &it.span),
+        preload.value.is_on().then_some(&preload.span),
         tide.as_ref().map(|it| &it.span),
     ];
     for span in given.into_iter().flatten().filter(|_| kind.value.text != "kv") {
@@ -255,7 +265,7 @@ fn check_key_access(workload: &Workload, serves: &[&str], problems: &mut Problem
     if let Some(tide) = tide.as_ref().filter(|_| !serves.contains(&"put") || !serves.contains(&"delete")) {
         problems.add_with_help::<()>(tide.span.clone(), "a tide needs `put` and `delete`", "leave it out");
     }
-    if let Some(preload) = preload.as_ref().filter(|_| !serves.contains(&"put")) {
+    if preload.value.is_on() && !serves.contains(&"put") {
         problems.add_with_help::<()>(
             preload.span.clone(),
             "a preload needs the operation `put`",
@@ -294,7 +304,7 @@ fn is_power_of_two(size: &WithSpan<RandomizableField<ByteSize>>, within: RangeIn
 fn check_load(file: &File, problems: &mut ProblemList) {
     let (time, events) = (file.budget.time.value.max(), file.budget.events.value.max());
     let left = |workload: &Workload| {
-        let preloaded = workload.preload.as_ref().map_or(0, |_| workload.keys.value.max());
+        let preloaded = if workload.preload.value.is_on() { workload.keys.value.max() } else { 0 };
         let operations = workload.rate.max().0 * time.as_secs_f64() + f64::from(preloaded);
         limits::bytes(operations, events, workload.value_size.value.max().0)
     };

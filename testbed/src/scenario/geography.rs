@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use contract::{Address, ClientId, NodeId};
+use rand::Rng;
+use rand::seq::SliceRandom;
 use sim::config::{Latency, LinkRule, Links, NetConfig};
 
 use super::decode::WithSpan;
@@ -22,10 +24,12 @@ const TAIL_PERCENT: u32 = 103;
 
 #[derive(Clone, Debug)]
 pub(crate) struct Geography {
+    names: Vec<String>,
     /// By the indices of two zones, the lower one first.
     round_trips: BTreeMap<(usize, usize), Duration>,
     nodes_in: Vec<usize>,
-    clients_in: Vec<usize>,
+    /// `None` if the clients are spread as the nodes are.
+    clients_in: Option<Vec<usize>>,
 }
 
 impl Geography {
@@ -51,8 +55,8 @@ impl Geography {
         let [nodes_in, clients_in] =
             given.map(|list| list.as_ref().map(|list| places(list, &names, problems)));
         let nodes_in = nodes_in.unwrap_or_else(|| Some((0..names.len()).collect()))?;
-        let clients_in = clients_in.unwrap_or_else(|| Some(nodes_in.clone()))?;
-        let used = || nodes_in.iter().chain(&clients_in);
+        let clients_in = clients_in.map_or(Some(None), |given| given.map(Some))?;
+        let used = || nodes_in.iter().chain(clients_in.iter().flatten());
         let mut pairs =
             nodes_in.iter().flat_map(|one| used().map(move |other| (*one.min(other), *one.max(other))));
         if let Some((one, other)) = pairs.find(|pair| pair.0 != pair.1 && !round_trips.contains_key(pair)) {
@@ -65,7 +69,22 @@ impl Geography {
                 help,
             );
         }
-        Some(Self { round_trips, nodes_in, clients_in })
+        let names = names.into_iter().map(str::to_owned).collect();
+        Some(Self { names, round_trips, nodes_in, clients_in })
+    }
+
+    /// The name of a node's zone.
+    pub(crate) fn zone_of(&self, node: NodeId) -> &str {
+        &self.names[self.nodes_in[node.slot() % self.nodes_in.len()]]
+    }
+
+    /// Spreads the clients in a random order of the zones, unless the scenario places them. Otherwise the zones that
+    /// the scenario lists first would always have the most clients.
+    pub(crate) fn with_shuffled_clients(&self, rng: &mut impl Rng) -> Self {
+        let mut shuffled = self.nodes_in.clone();
+        shuffled.sort_by_key(|zone| &self.names[*zone]);
+        shuffled.shuffle(rng);
+        Self { clients_in: self.clients_in.clone().or(Some(shuffled)), ..self.clone() }
     }
 
     /// The nodes of each zone that has some.
@@ -76,8 +95,9 @@ impl Geography {
     /// The links between zones. They are like `within`, apart from their latency.
     pub(crate) fn links(&self, nodes: u16, clients: u16, within: NetConfig) -> Vec<LinkRule> {
         let mut members = by_zone(&self.nodes_in, (1..=nodes).map(|node| Address::Node(NodeId(node))));
+        let clients_in = self.clients_in.as_ref().unwrap_or(&self.nodes_in);
         for (zone, clients) in
-            by_zone(&self.clients_in, (1..=clients).map(|client| Address::Client(ClientId(client))))
+            by_zone(clients_in, (1..=clients).map(|client| Address::Client(ClientId(client))))
         {
             members.entry(zone).or_default().extend(clients);
         }

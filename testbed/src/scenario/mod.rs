@@ -43,6 +43,8 @@ mod names;
 pub(crate) mod options;
 mod own_test;
 mod parameters;
+pub(crate) mod places;
+pub(crate) mod preload;
 mod reference;
 mod rows;
 pub(crate) mod scalar;
@@ -73,6 +75,7 @@ use fault::{FaultSpec, SwarmSpec};
 use geography::Geography;
 use include::Part;
 use names::ValidatedName;
+use places::Places;
 use rows::Row;
 use sections::File;
 
@@ -101,6 +104,7 @@ pub struct Scenario {
     pub(crate) later_versions: Vec<String>,
     commands: Option<CommandSpec>,
     pub(crate) geography: Option<Geography>,
+    pub(crate) places: Places,
     pub(crate) faults: Vec<FaultSpec>,
     pub(crate) swarm: Option<SwarmSpec>,
     pub(crate) fault_details: BTreeMap<String, FaultDetails>,
@@ -270,6 +274,7 @@ impl Scenario {
         let resolved = fault_details::resolve(&mut decoded, commands.as_ref(), &mut problems);
         let (faults, swarm) = check::check(&decoded, commands.as_ref(), resolved.operators, &mut problems);
         let names = commands.as_ref().map(CommandSpec::node_names).unwrap_or_default();
+        let places = Places::read(&decoded, geography.as_ref(), &names, &mut problems);
         let known = known::read(&decoded, source.row.as_deref(), &names, &mut problems);
         if let Some(options) = root.get("cluster").and_then(|cluster| cluster.get_ref().get("options"))
             && decoded.cluster.options.is_fixed()
@@ -287,6 +292,7 @@ impl Scenario {
             later_versions,
             commands,
             geography,
+            places,
             faults,
             swarm,
             fault_details: resolved.details,
@@ -295,7 +301,7 @@ impl Scenario {
         };
         // Protocol options can be random, and only concrete values can be validated. Build the run for seed 0 to check
         // one set of values.
-        scenario.spec(Seed(0), None).map(|_| scenario)
+        scenario.spec_as_listed(Seed(0), None).map(|_| scenario)
     }
 
     /// The scenario's name, followed by the row's name if there is one.

@@ -19,6 +19,7 @@ use super::names::{
 use super::options::ProtocolOptions;
 use super::own_test::Test;
 use super::parameters::FaultParameters;
+use super::preload::Preload;
 use super::rows::Row;
 use super::scalar::{
     BitRate, ByteSize, Multiplier, Proportion, RandomizableField, RatePerSecond, RelativeWeight,
@@ -128,6 +129,9 @@ section! {
         /// The shortest silence after which a follower suspects its leader, from 3ms to 1h. Each protocol maps it to its
         /// own options, unless `options` sets those. By default each has its own time.
         "suspect-after" suspect_after: Option<WithSpan<RandomizableField<Duration>>>,
+        /// The place of a protocol's first leader: a node, a named zone, `random` or `any`. Except with `any`, each seed
+        /// renumbers the nodes to put it there. The default is `any`, and `random` in a comparison whose nodes differ.
+        "first-leader" first_leader: Option<WithSpan<String>>,
         /// The key-value service: `kv`, or `multi` as on real servers. The default is `kv`.
         "service" service: Option<WithSpan<RandomizableField<ValidatedName<Services>>>>,
         /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` for Linux programs and on tokio.
@@ -274,6 +278,8 @@ section! {
     Disk {
         /// The disk preset.
         "profile" profile: ValidatedName<DiskProfiles> = "nvme",
+        /// Other presets for single nodes, as in `{ n3 = "hdd" }`.
+        "nodes" nodes: TextTable<ValidatedName<DiskProfiles>> = "{}",
         /// Latency of an uncached 4 KiB read.
         "read" read: Option<WithSpan<Latency>>,
         /// Latency until a write is acknowledged.
@@ -366,8 +372,9 @@ section! {
         "inserts" inserts: Option<WithSpan<bool>>,
         /// The most keys in a scan. By default a scan lies between two random keys.
         "scan-length" scan_length: Option<WithSpan<RandomizableField<u32>>>,
-        /// Length of a first phase, in which the clients only write every key once. Off by default.
-        "preload" preload: Option<WithSpan<RandomizableField<Duration>>>,
+        /// With `true`, the clients write every key once before the run's time begins. A duration reserves that much of
+        /// the run for it instead. Off by default.
+        "preload" preload: WithSpan<Preload> = "false",
         /// Number of operations in which the data only grows. In as many more, all writes are deletes. With 0 it is off.
         "tide" tide: Option<WithSpan<RandomizableField<u32>>>,
         /// Number of writes after which a key gives way to a new one. With 0 keys stay. The default is 8 in SQL, and else 0.

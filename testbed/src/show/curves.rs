@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
-use serde::{Deserialize, Serialize};
 use timeline::Timeline;
 use view::measures;
 
@@ -17,26 +16,6 @@ pub struct Curves {
     available: Vec<(u64, u64)>,
 }
 
-/// One run's share of [`Curves`]. It is plain data, so a worker can return it.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct CurvePoints {
-    latencies_us: Vec<u64>,
-    /// By interval.
-    is_available: Vec<bool>,
-}
-
-impl CurvePoints {
-    /// The points of a run, for curves with the given interval.
-    pub fn of(timeline: &Timeline, interval: Duration) -> Self {
-        let intervals = measures::over_time(timeline, interval);
-        let latencies = intervals.iter().flat_map(|interval| &interval.latencies);
-        Self {
-            latencies_us: latencies.map(|took| took.as_micros() as u64).collect(),
-            is_available: intervals.iter().map(|interval| interval.is_available()).collect(),
-        }
-    }
-}
-
 impl Curves {
     /// Empty curves with the given interval.
     pub fn new(interval: Duration) -> Self {
@@ -46,18 +25,20 @@ impl Curves {
 
     /// Adds a run.
     pub fn add(&mut self, timeline: &Timeline) {
-        self.add_points(&CurvePoints::of(timeline, self.interval));
-    }
-
-    /// Adds a run's points, which must have the same interval.
-    pub fn add_points(&mut self, points: &CurvePoints) {
-        self.available.resize(self.available.len().max(points.is_available.len()), (0, 0));
-        for (is_available, (available, runs)) in points.is_available.iter().zip(&mut self.available) {
-            *available += u64::from(*is_available);
+        let intervals = measures::over_time(timeline, self.interval);
+        self.available.resize(self.available.len().max(intervals.len()), (0, 0));
+        for (interval, (available, runs)) in intervals.iter().zip(&mut self.available) {
+            *available += u64::from(interval.is_available());
             *runs += 1;
         }
-        for took in &points.latencies_us {
-            self.latency.record(*took).expect("an auto-resizing histogram accepts any latency");
+        self.add_latencies(intervals.iter().flat_map(|interval| interval.latencies.iter().copied()));
+    }
+
+    /// Adds the service times of some operations.
+    pub fn add_latencies(&mut self, latencies: impl IntoIterator<Item = Duration>) {
+        for took in latencies {
+            let micros = took.as_micros() as u64;
+            self.latency.record(micros).expect("an auto-resizing histogram accepts any latency");
         }
     }
 

@@ -12,7 +12,7 @@ use view::page::{Chapter, Tone};
 use crate::registry::{self, run_spec_within};
 use crate::report::{Explanation, Properties, PropertyRuns, Report, Verdict};
 
-pub use self::curves::{CurvePoints, Curves};
+pub use self::curves::Curves;
 pub use crate::compat::{Recording, chapter};
 pub use run::observe::{BadFilter, Filter, Logging};
 

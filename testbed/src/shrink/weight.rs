@@ -118,6 +118,7 @@ fn world(spec: &RunSpec) -> u64 {
     let world = &spec.world;
     let irregular = irregular_net(&world.net)
         + irregular_disk(&world.disk)
+        + spec.settings.node_disks.len() as u64
         + world.links.len() as u64
         + u64::from(!world.clock_skew.is_zero())
         + u64::from(world.clock_drift_ppm > 0)

@@ -1,12 +1,13 @@
 //! A comparison as JSON and as CSV. The released figures cover whole runs. The metrics leave out the warm-up.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
 use testbed::compare::{Difference, Estimate, FIGURES, Outcome};
 use testbed::metrics::METRICS;
 
 use super::Comparison;
+use crate::problem::Problem;
 use crate::text::sanitize;
 
 pub(super) fn document(comparison: &Comparison<'_>) -> Value {
@@ -17,6 +18,9 @@ pub(super) fn document(comparison: &Comparison<'_>) -> Value {
             "figures": numbers(FIGURES.iter().map(|it| (it.name, it.unit)), &comparison.whole_runs, index),
             "metrics": numbers(METRICS.iter().map(|it| (it.name, it.unit)), &comparison.variants.outcomes, index),
             "seeds": comparison.whole_runs[index],
+            "leaders": comparison.variants.leader_shares(index),
+            "faults": comparison.variants.fault_costs(index),
+            "over_time": comparison.over_time.get(index),
         })
     };
     let cells = comparison.experiment.cells.iter().map(|cell| &cell.set).enumerate().map(cell);
@@ -41,16 +45,51 @@ fn numbers<'a>(
     names.enumerate().map(number).collect()
 }
 
-/// One line per cell and seed. The metrics follow the released columns.
-pub(super) fn write_csv(
-    path: &Path,
-    Comparison { variants, whole_runs, .. }: &Comparison<'_>,
-) -> csv::Result<()> {
+/// Writes the table, and its units into a file beside it. Returns the path of that file. A pipe or a device gets none.
+pub(super) fn write_csv(path: &Path, comparison: &Comparison<'_>) -> Result<Option<PathBuf>, Problem> {
+    write_runs(path, comparison).map_err(|error| Problem::Write(path.to_owned(), error.into()))?;
+    // `/dev/stdout` is a link, and may lead to a plain file.
+    if !path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()) {
+        return Ok(None);
+    }
+    let units = path.with_extension("units.csv");
+    write_units(&units).map_err(|error| Problem::Write(units.clone(), error.into()))?;
+    Ok(Some(units))
+}
+
+/// The name of each column, its unit, and the part of a run that it covers. The metrics follow the released columns.
+fn columns() -> Vec<[String; 3]> {
+    let label = |name: &str| [name.to_owned(), String::new(), String::new()];
+    let number = |name: &str, unit: &str, part: &str| {
+        let unit = match unit {
+            "" if name.ends_with("bytes per operation") => "B",
+            "" if name.ends_with("amplification") => "ratio",
+            "" => "count",
+            unit => unit,
+        };
+        [name.replace([' ', '-'], "_"), unit.to_owned(), part.to_owned()]
+    };
+    let mut columns = vec![label("cell"), label("seed")];
+    columns.extend(FIGURES.map(|it| number(it.name, it.unit, "whole run")));
+    columns.push(label("wrong"));
+    columns
+        .extend(METRICS.iter().map(|it| number(&format!("warm {}", it.name), it.unit, "after the warm-up")));
+    columns
+}
+
+fn write_units(path: &Path) -> csv::Result<()> {
     let mut file = csv::Writer::from_path(path)?;
-    let (figures, metrics) =
-        (FIGURES.map(|it| it.name.to_owned()), METRICS.iter().map(|it| format!("warm {}", it.name)));
-    let head = ["cell".to_owned(), "seed".to_owned()].into_iter().chain(figures).chain(["wrong".to_owned()]);
-    file.write_record(head.chain(metrics).map(|name| name.replace([' ', '-'], "_")))?;
+    file.write_record(["column", "unit", "covers"])?;
+    for column in columns() {
+        file.write_record(column)?;
+    }
+    Ok(file.flush()?)
+}
+
+/// One line per cell and seed.
+fn write_runs(path: &Path, Comparison { variants, whole_runs, .. }: &Comparison<'_>) -> csv::Result<()> {
+    let mut file = csv::Writer::from_path(path)?;
+    file.write_record(columns().into_iter().map(|[name, ..]| name))?;
     for ((name, measured), whole) in variants.names.iter().zip(&variants.outcomes).zip(whole_runs) {
         for (measured, whole) in measured.iter().zip(whole) {
             let mut record = vec![escape_formula(name), whole.seed.to_string()];

@@ -1,12 +1,16 @@
 //! The page of a comparison. It leads with the conclusion. Each variant has one colour throughout.
 
-use testbed::compare::{Estimate, Variants};
+use std::time::Duration;
+
+use testbed::Time;
+use testbed::compare::{Estimate, FaultCost, Interval, Variants};
 use testbed::metrics::{METRICS, Metric};
 use testbed::show::planted;
 use testbed::view::page::{Chapter, Curve, Mark, Plot, Series, Tone};
 
 use super::Comparison;
 use super::summary::{difference_text, mean_text};
+use crate::exit::Exit;
 use crate::text::{as_called, count, counted, span};
 
 /// Evenly spaced on the plot, so that the tail gets room.
@@ -16,16 +20,19 @@ const PERCENTILES: [f64; 13] =
 const PLOTS_MAX: usize = 6;
 
 pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
-    let Comparison { args, experiment, variants, interrupted, took, .. } = comparison;
-    let (tone, verdict) = match variants.outcomes.iter().flatten().filter(|it| it.wrong.is_some()).count() {
-        0 if *interrupted => (Tone::Open, "Interrupted".to_owned()),
-        0 => (Tone::Good, "Ok".to_owned()),
-        wrong => (Tone::Bad, format!("{} went wrong", counted(wrong as u64, "run"))),
+    let Comparison { args, experiment, variants, took, .. } = comparison;
+    let wrong = variants.outcomes.iter().flatten().filter(|it| it.wrong.is_some()).count();
+    let (tone, verdict) = match comparison.exit() {
+        Exit::Holds => (Tone::Good, "Ok".to_owned()),
+        Exit::Inconclusive => (Tone::Open, "Inconclusive".to_owned()),
+        _ if wrong == 0 => (Tone::Open, "Interrupted".to_owned()),
+        _ => (Tone::Bad, format!("{} went wrong", counted(wrong as u64, "run"))),
     };
     let varied = Vec::from_iter(experiment.axes.iter().map(|axis| axis.path.as_str())).join(" and ");
     let varied = if varied.is_empty() { "row" } else { &varied };
     let mut chapter = Chapter::new(format!("{} by {varied}", comparison.name()), tone, verdict);
-    chapter.reason = comparison.conclusion().sentence;
+    let conclusion = comparison.conclusion();
+    chapter.reason = comparison.claims().sentence;
     chapter.reproduce = as_called();
     chapter.facts = vec![
         ("Variants", count(variants.names.len() as u64)),
@@ -34,6 +41,11 @@ pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
     ];
     chapter.facts.extend(planted(args.changes.bug));
     chapter.facts.extend(comparison.memory_note().map(|note| ("Memory", note)));
+    if !conclusion.leaders.is_empty() {
+        chapter.facts.push(("Places", conclusion.leaders.join(" ")));
+    }
+    let notes = conclusion.notes.into_iter().map(|note| [note.metrics.join(", "), note.text]);
+    chapter.table("Notes on the conclusion", ["Metrics", "Note"], notes);
     let wrong = (0..variants.names.len()).filter_map(|variant| {
         let first = variants.outcomes[variant].iter().find(|outcome| outcome.wrong.is_some())?;
         Some([
@@ -62,6 +74,16 @@ pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
         let about = "The mean after the warm-up, with its 95 % confidence interval.";
         chapter.plots("Clear differences", about, plotted.map(|metric| marks(variants, metric)).collect());
     }
+    add_over_time(comparison, &mut chapter);
+    let costs = variants.ranked().into_iter().flat_map(|variant| {
+        let name = &variants.names[variant];
+        let line =
+            |it: FaultCost| [it.fault, name.clone(), mean_text(it.outage_ms), mean_text(it.recovery_ms)];
+        variants.fault_costs(variant).into_iter().map(line)
+    });
+    let mut costs = Vec::from_iter(costs);
+    costs.sort_by(|one, other| one[0].cmp(&other[0]));
+    chapter.table("After each strike of a fault", ["Fault", "Variant", "Outage, ms", "Recovery, ms"], costs);
     if let Some(base) = variants.ranked().first() {
         let difference = format!("Clear difference from {}", variants.names[*base]);
         chapter.table(
@@ -72,12 +94,54 @@ pub(super) fn chapter(comparison: &Comparison<'_>) -> Chapter {
     }
     chapter.plots(
         "Latency",
-        "The service time of all answered operations, with the warm-up.",
+        "The service time of the answered operations after the warm-up.",
         vec![latency(comparison)],
     );
-    let about = "A cluster is unavailable in an interval if a client waits at its start and none gets an answer in it.";
-    chapter.plots("Availability over time", about, vec![availability(comparison)]);
     chapter
+}
+
+/// Adds the first seed over time, and the availability of all seeds.
+fn add_over_time(comparison: &Comparison<'_>, chapter: &mut Chapter) {
+    let Comparison { variants, over_time, interval, .. } = comparison;
+    let ranked = variants.ranked();
+    if over_time.is_empty() || ranked.is_empty() {
+        return;
+    }
+    let end = comparison.experiment.specs.iter().map(|spec| spec.until.0).max().unwrap_or(0);
+    let starts = (0..=end).step_by(interval.as_nanos() as usize);
+    let seconds = Vec::from_iter(starts.map(|nanos| nanos as f64 / 1e9));
+    let lines = |title: &str, across: &str, logarithmic, value: &dyn Fn(usize, f64) -> f64| Plot::Lines {
+        title: title.to_owned(),
+        across: across.to_owned(),
+        points: seconds.iter().map(f64::to_string).collect(),
+        logarithmic,
+        series: series(comparison, |variant| seconds.iter().map(|second| value(variant, *second)).collect()),
+    };
+    let seed = variants.outcomes[0][0].seed;
+    let across = format!("seconds of seed {seed}");
+    let of_seed = |title, logarithmic, value: fn(&Interval) -> Option<f64>| {
+        lines(title, &across, logarithmic, &|variant, second| {
+            let interval = over_time[variant].intervals.iter().find(|it| it.second == second);
+            interval.and_then(value).unwrap_or(f64::NAN)
+        })
+    };
+    let plots = vec![
+        of_seed("throughput, op/s", false, |it| Some(it.throughput)),
+        of_seed("response p50, ms", true, |it| it.response_p50_ms),
+        of_seed("response p99, ms", true, |it| it.response_p99_ms),
+    ];
+    let about = "A dotted line marks a fault. An operation counts when it ends. The warm-up is left out.";
+    chapter.plots("Over time", about, plots);
+    let availability = lines("seeds without an outage, %", "seconds", false, &|variant, second| {
+        variants.availability(variant, Time::ZERO + Duration::from_secs_f64(second))
+    });
+    let about = "An outage is a time in which clients wait, and none gets an answer.";
+    chapter.plots("Availability over time", about, vec![availability]);
+    // A fault that waits for a state strikes each variant at another time.
+    let mut faults = Vec::from_iter(ranked.iter().flat_map(|variant| over_time[*variant].faults.clone()));
+    faults.sort_by(|one, other| one.0.total_cmp(&other.0).then_with(|| one.1.cmp(&other.1)));
+    faults.dedup();
+    chapter.events = Some((across, faults));
 }
 
 /// The lines of the ranked variants, of which `base` is the first.
@@ -140,20 +204,6 @@ fn latency(comparison: &Comparison<'_>) -> Plot {
         logarithmic: true,
         series: series(comparison, |variant| {
             PERCENTILES.map(|at| comparison.curves[variant].latency(at)).into()
-        }),
-    }
-}
-
-fn availability(comparison: &Comparison<'_>) -> Plot {
-    let longest = comparison.curves.iter().max_by_key(|curves| curves.availability().count());
-    let starts = longest.into_iter().flat_map(|curves| curves.availability()).map(|(from, _)| from);
-    Plot::Lines {
-        title: "seeds available, %".to_owned(),
-        across: "seconds".to_owned(),
-        points: starts.map(|from| format!("{:.1}", from.as_secs_f64())).collect(),
-        logarithmic: false,
-        series: series(comparison, |variant| {
-            comparison.curves[variant].availability().map(|(_, it)| it).collect()
         }),
     }
 }

@@ -1,8 +1,9 @@
 //! The text of a comparison.
 
+use std::collections::BTreeSet;
 use std::fmt::Write;
 
-use testbed::compare::{Conclusion, Estimate};
+use testbed::compare::{Conclusion, Estimate, FaultCost};
 use testbed::metrics::METRICS;
 
 use super::Comparison;
@@ -25,12 +26,19 @@ pub(super) fn text(comparison: &Comparison<'_>, out: OutputStream, term: &Termin
     parts.push(warnings(comparison, &conclusion, out, term));
     parts.push(settings(comparison));
     parts.push(means(comparison));
+    parts.push(fault_costs(comparison));
+    parts.push(String::from_iter(conclusion.leaders.iter().map(|line| hanging("", line, 2) + "\n")));
     // In a matrix, the first variant is no natural base.
     if experiment.chosen.is_empty() && !experiment.is_matrix() {
         parts.extend(differences(comparison, folder));
     }
     if variants.names.len() > 1 && !variants.outcomes[0].is_empty() {
-        parts.push(format!("{}\n", term.paint(out, Style::Bold, claims(&conclusion))));
+        let notes = conclusion.notes.iter().map(|note| hanging("  ", &note.to_string(), 2) + "\n");
+        parts.push(format!(
+            "{}\n{}",
+            term.paint(out, Style::Bold, claims(&conclusion)),
+            String::from_iter(notes)
+        ));
     }
     if comparison.interrupted {
         parts.push(format!("interrupted after {seeds}; resume with the remaining seeds\n"));
@@ -84,7 +92,7 @@ fn claims(conclusion: &Conclusion) -> String {
     lines.join("\n")
 }
 
-/// The table of the ranked variants. The longer of the two lists runs down it.
+/// The table of the metrics.
 fn means(comparison: &Comparison<'_>) -> String {
     let variants = &comparison.variants;
     let metrics = comparison.metrics();
@@ -92,28 +100,59 @@ fn means(comparison: &Comparison<'_>) -> String {
     if ranked.is_empty() || metrics.is_empty() {
         return String::new();
     }
-    let head =
-        [String::new()].into_iter().chain(ranked.iter().map(|it| variants.names[*it].clone())).collect();
-    let line = |metric: &usize| {
-        let values = ranked.iter().map(|variant| mean_text(variants.estimate(*metric, *variant)));
-        [METRICS[*metric].label()].into_iter().chain(values).collect()
+    let row = |metric: &usize| {
+        let values = ranked.iter().map(|variant| variants.estimate(*metric, *variant));
+        (METRICS[*metric].label(), values.collect())
     };
-    let mut lines: Vec<Vec<String>> = [head].into_iter().chain(metrics.iter().map(line)).collect();
-    if ranked.len() > metrics.len() {
-        let column = |at: usize| lines.iter().map(|line| line[at].clone()).collect();
-        lines = (0..lines[0].len()).map(column).collect();
-    }
     let mut text =
         wrapped("", "Each value is a mean after the warm-up ± half its 95 % confidence interval.") + "\n";
-    text += &fitted_table(&lines);
+    text += &estimates(comparison, metrics.iter().map(row).collect());
     for metric in metrics {
         let is_missing = ranked.iter().any(|variant| !variants.estimate(metric, *variant).mean.is_finite());
         if let Some(need) = METRICS[metric].needs().filter(|_| is_missing) {
             text +=
                 &(hanging("  ", &format!("The metric `{}` needs {need}.", METRICS[metric].name), 2) + "\n");
         }
+        if let Some(why) = METRICS[metric].why_unranked() {
+            let sentence = format!("The metric `{}` has no winner, because {why}.", METRICS[metric].name);
+            text += &(hanging("  ", &sentence, 2) + "\n");
+        }
     }
     text
+}
+
+/// The table of the listed faults.
+fn fault_costs(comparison: &Comparison<'_>) -> String {
+    let variants = &comparison.variants;
+    let costs = Vec::from_iter(variants.ranked().into_iter().map(|variant| variants.fault_costs(variant)));
+    let mut rows = Vec::new();
+    for fault in BTreeSet::from_iter(costs.iter().flatten().map(|cost| &cost.fault)) {
+        let row = |label: &str, part: fn(&FaultCost) -> Estimate| {
+            let found = costs.iter().map(|costs| costs.iter().find(|cost| cost.fault == *fault));
+            (format!("{label} {fault}"), found.map(|cost| cost.map_or(Estimate::of([]), part)).collect())
+        };
+        rows.push(row("outage after", |cost| cost.outage_ms));
+        rows.push(row("recovery from", |cost| cost.recovery_ms));
+    }
+    if rows.is_empty() {
+        return String::new();
+    }
+    format!("After each strike of a fault, in ms:\n{}", estimates(comparison, rows))
+}
+
+/// A table with a value for each label and ranked variant. The longer of the two lists runs down it.
+fn estimates(comparison: &Comparison<'_>, rows: Vec<(String, Vec<Estimate>)>) -> String {
+    let variants = &comparison.variants;
+    let names = variants.ranked().into_iter().map(|variant| variants.names[variant].clone());
+    let mut lines = vec![Vec::from_iter([String::new()].into_iter().chain(names))];
+    for (label, values) in rows {
+        lines.push([label].into_iter().chain(values.into_iter().map(mean_text)).collect());
+    }
+    if lines[0].len() > lines.len() {
+        let column = |at: usize| lines.iter().map(|line| line[at].clone()).collect();
+        lines = (0..lines[0].len()).map(column).collect();
+    }
+    fitted_table(&lines)
 }
 
 /// The clear differences from the first ranked variant, and for each other a seed that shows one.

@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use testbed::RunSpec;
-use testbed::compare::{Axis, Cell};
+use testbed::compare::{Axis, Cell, fair_settings};
 use testbed::metrics::Metric;
 use testbed::scenario::{Scenario, Seeds};
 
@@ -14,9 +14,6 @@ use crate::values::{duration, size};
 
 /// The folder of the built-in comparisons among the built-in scenarios.
 const FOLDER: &str = "comparisons";
-
-/// Compared engines get equal memory. This much lets a run of a few seconds fill an LSM tree's memtable.
-const EQUAL_MEMORY: &str = "engine.memory=2MiB";
 
 /// The runs and the metrics of a comparison.
 pub(super) struct Experiment {
@@ -35,11 +32,10 @@ pub(super) struct Experiment {
 impl Experiment {
     pub(super) fn of(args: &CompareArgs) -> Result<Self, Problem> {
         let given = Self::with_overrides(args, args.changes.overrides())?;
-        let has_memory = given.cells.iter().any(|cell| cell.scenario.comparison().has_engine_memory);
-        if has_memory || !given.varies_engine() {
-            return Ok(given);
+        match fair_settings(&given.cells, &given.specs) {
+            settings if settings.is_empty() => Ok(given),
+            settings => Self::with_overrides(args, [given.set, settings].concat()),
         }
-        Self::with_overrides(args, [given.set, vec![EQUAL_MEMORY.to_owned()]].concat())
     }
 
     fn with_overrides(args: &CompareArgs, set: Vec<String>) -> Result<Self, Problem> {

@@ -111,6 +111,11 @@ impl<O: Operation> Agenda<O> {
         }
     }
 
+    /// Takes the times of a spec whose load begins after a start-up.
+    pub fn begin_load(&mut self, spec: &RunSpec) {
+        self.quiet_from = spec.quiet_from;
+    }
+
     /// Lets reads name their node.
     pub(super) fn use_every_node(&mut self, spec: &RunSpec, me: ClientId) {
         // The weaker models may hold only for a client that stays with its node.

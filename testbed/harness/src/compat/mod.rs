@@ -156,6 +156,7 @@ impl From<&Plan> for RunSpec {
             read_back: Default::default(),
             all_nodes_serve: false,
             zones: plan.zones,
+            places: Vec::new(),
             founders: plan.founders,
             checks: plan.checks,
             recovery: Default::default(),

@@ -144,6 +144,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         recorder.with(|timeline| timeline.names = spec.node_names());
         observe::begin(&recorder, &world, running);
         let records = Rc::new(RefCell::new(Records::with_recorder(spec.quiet_from, &recorder)));
+        records.borrow_mut().timings.preloads = spec.preloaded_keys() as usize;
         let (judge, alarms) = (HistoryCheck::new(spec, keep_history), SharedAlarms::default());
         Self {
             spec: Rc::new(spec.clone()),
@@ -453,11 +454,10 @@ fn sample<S: System>(spec: &RunSpec, world: &World<S::Message>, records: &Record
         world: world.stats(),
         operations: Operations::of(records),
         transactions: records.counts,
-        availability: records.outages.availability(world.now()),
-        leader: system.leader().map_or(0, |leader| leader.0.into()),
+        leader: system.leader().map_or(0, |leader| spec.place_of(leader).listed_as.0.into()),
         disks: world.disk_activity(),
         ended: records.timings.len(),
-        outage_since: records.outages.since(world.now()),
+        waiting_since: records.outages.since(world.now()),
         swaps: records.swaps,
         index_builds: records.index_builds,
         locks: records.lock_holders.counts,

@@ -33,7 +33,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let mut last = sample(&spec, &world, records, &system);
         let profile = system.profile();
         system.close();
-        let Remains { order, mut faults, facts, review } = system.remains(records);
+        let Remains { order, mut faults, facts, review, elections } = system.remains(records);
         records.close();
         let digest = world.digest();
         let simulated = world.now();
@@ -71,6 +71,11 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         {
             ending = Ending::Undecided(doubt);
         }
+        let until = loaded.unwrap_or(last);
+        let from = warm.filter(|it| it.at <= until.at).unwrap_or(until);
+        if ending == Ending::Passed && vacuity::is_preload_too_short(&spec, &from, &faults.faults) {
+            ending = Ending::Undecided(vacuity::SHORT_PRELOAD.to_owned());
+        }
         let mut warnings = BTreeSet::new();
         if is_whole && ending.violation().is_none() {
             warnings = vacuity::warnings(&spec, records, &faults.faults);
@@ -94,7 +99,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             seen: last.seen,
             operations: last.operations,
             latency: Latency::of(records),
-            availability: records.outages.availability(simulated),
+            availability: records.timings.availability(last.waiting_since, simulated),
             storage: last.storage,
             transactions: spec.transactions.is_some().then_some(records.counts),
             fired: faults.entries(&names),
@@ -108,9 +113,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let violated_at = records.violated_at;
         let load_start = spec.load_start;
         let log = std::mem::take(&mut records.timings);
-        let until = loaded.unwrap_or(last);
-        let measurements =
-            Measurements { spec, log, from: warm.filter(|it| it.at <= until.at).unwrap_or(until), until };
+        let measurements = Measurements { spec, log, from, until, elections };
         Ok(RunResult {
             ending,
             report,

@@ -1,7 +1,7 @@
 //! The start-up of a run, and the start and the early end of its load.
 //!
 //! ```text
-//! start-up: services get ready → load: clients, tests and faults → overtime: recovery and final checks
+//! start-up: services get ready, or clients preload → load: clients, tests and faults → overtime: final checks
 //! ```
 //!
 //! Not every run has a start-up. Its length is not known before, so the spec's times are moved when the load starts.
@@ -21,7 +21,7 @@ use crate::history::progress::OperationProgress;
 use crate::nemesis::{Nemesis, Wake};
 use crate::observe;
 use crate::report::Violation;
-use crate::report::limit::Ask;
+use crate::report::limit::{self, Ask};
 use crate::spec::RunSpec;
 
 impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
@@ -37,15 +37,15 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             system.start();
             return None;
         }
+        // The quiet tail has no time yet, and answers of the start-up must not count for it.
+        self.records.borrow_mut().quiet_from = Time::FAR;
         system.start();
         let end = self.await_start_up(system, nemesis, exceeded);
         self.spec = Rc::new(self.spec.starting_at(self.world.now()));
         if end.is_none() {
             observe::announce(&self.recorder, self.world.now(), "The load begins");
             self.plan_load(system, nemesis);
-            if let Some(phases) = system.phases() {
-                phases.begin_load(&self.spec);
-            }
+            system.begin_load(&self.spec);
         }
         end
     }
@@ -56,7 +56,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         nemesis: &mut Nemesis,
         exceeded: &mut Ask<'_>,
     ) -> Option<EarlyStopReason> {
-        for _ in 0..self.spec.events {
+        let has_slow_events = system.profile().has_slow_events;
+        let is_preloading = || self.spec.starts_loaded() && self.records.borrow().outages.in_flight() > 0;
+        for events in 1..=self.spec.events {
             match system.next_event(&self.world, self.stop_at) {
                 Some(Event::Control(number)) => nemesis.wake(Wake::decode(number), system),
                 Some(event) => system.deliver(event),
@@ -64,20 +66,24 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 // Only a replay that was edited can have such a cycle.
                 None => return Some(EarlyStopReason::undecided("the services wait for each other")),
             }
+            self.activity.note_event(self.world.now());
             if let Some(ending) = system.ending() {
                 return Some(EarlyStopReason::Ending(ending));
             }
             if let Some(violation) = self.unexplained_stop(nemesis) {
                 return Some(violation.into());
             }
-            if let Some(limit) = exceeded() {
+            if (has_slow_events || limit::is_due(events))
+                && let Some(limit) = exceeded()
+            {
                 return Some(EarlyStopReason::Limit(limit));
             }
-            if system.phases().is_none_or(|phases| phases.is_ready_for_load()) {
+            if system.phases().is_none_or(|phases| phases.is_ready_for_load()) && !is_preloading() {
                 return None;
             }
         }
-        let what = format!("the budget of {} events ended before the services were ready", self.spec.events);
+        let goal = if self.spec.starts_loaded() { "the preload did" } else { "the services were ready" };
+        let what = format!("the budget of {} events ended before {goal}", self.spec.events);
         Some(EarlyStopReason::undecided(what))
     }
 

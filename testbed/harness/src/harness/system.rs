@@ -29,6 +29,13 @@ pub trait System: Nodes {
     /// Starts all nodes and clients. With a [start-up](RunSpec::has_start_up), the clients wait for the load.
     fn start(&mut self);
 
+    /// Starts the load after a start-up. The times of this spec count from the start of the run.
+    fn begin_load(&mut self, spec: &Rc<RunSpec>) {
+        if let Some(phases) = self.phases() {
+            phases.begin_load(spec);
+        }
+    }
+
     /// Delivers an event to its node or client. Control events go to the nemesis instead.
     fn deliver(&mut self, event: Event<Self::Message>);
 
@@ -173,6 +180,8 @@ pub struct Remains {
     pub faults: FaultLog,
     /// The facts that any violation of this run gets, such as the writes that crashes destroyed.
     pub facts: Vec<Fact>,
+    /// For each replica group, when which node became its leader.
+    pub elections: Vec<Vec<(Time, NodeId)>>,
     /// Has the last word on the ending.
     pub review: Option<Box<dyn Review>>,
 }

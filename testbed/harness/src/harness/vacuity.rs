@@ -6,12 +6,25 @@ use contract::NodeId;
 
 use super::system::SystemProfile;
 use crate::history::records::Records;
+use crate::measure::Sample;
 use crate::report::{FiredFault, RunWarning};
 use crate::spec::RunSpec;
 use crate::spec::plan::{Kind, is_of_swarm, origin};
 
 /// The reason why a run without answers is undecided.
 pub const SILENCE: &str = "no operation was answered";
+
+/// The reason why a run is undecided if its load has met a half-filled store.
+pub const SHORT_PRELOAD: &str =
+    "the preload outlasts the warm-up, so write `preload = true` or give it more time";
+
+/// Whether a timed preload was still going on at the end of the warm-up, although no fault had delayed it.
+pub(super) fn is_preload_too_short(spec: &RunSpec, warm: &Sample, fired: &[FiredFault]) -> bool {
+    // A shrunk run may have dropped writes of the preload.
+    spec.only.is_none()
+        && (warm.ended as u64) < spec.preloaded_keys()
+        && !fired.iter().any(|fault| fault.action.is_some() && fault.at < warm.at)
+}
 
 /// Why the run proves nothing. A node with a `damaged` disk may stay down.
 pub(super) fn doubt(

@@ -4,19 +4,17 @@ use contract::Time;
 
 use crate::measure::counts::Availability;
 
-/// The outages of a run so far.
+/// The present wait of a run.
 #[derive(Debug, Default)]
 pub(crate) struct OutageClock {
     in_flight: u64,
     /// The start of the current wait in which no client got an answer.
     waiting_since: Time,
-    /// The outages before that.
-    waited: Availability,
 }
 
 impl OutageClock {
     /// The number of open operations and transactions.
-    pub(super) fn in_flight(&self) -> u64 {
+    pub(crate) fn in_flight(&self) -> u64 {
         self.in_flight
     }
 
@@ -34,21 +32,13 @@ impl OutageClock {
 
     /// A client learns a definite outcome.
     pub(super) fn respond(&mut self, now: Time) {
-        self.waited = self.availability(now);
         self.in_flight -= 1;
         self.waiting_since = now;
     }
 
-    /// The start of the present outage, if there is one.
+    /// The start of the present wait, if it is long enough for an outage of the fastest system.
     pub(crate) fn since(&self, now: Time) -> Option<Time> {
         (self.in_flight > 0 && now.since(self.waiting_since) > Availability::OUTAGE_MIN)
             .then_some(self.waiting_since)
-    }
-
-    /// The outages up to now.
-    pub(crate) fn availability(&self, now: Time) -> Availability {
-        let Some(since) = self.since(now) else { return self.waited };
-        let waits = now.since(since);
-        Availability { longest: self.waited.longest.max(waits), total: self.waited.total + waits }
     }
 }

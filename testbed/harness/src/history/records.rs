@@ -225,7 +225,7 @@ impl Records {
     /// Records that a client learnt a definite outcome.
     fn count_response(&mut self, now: Time) {
         if let Some(since) = self.outages.since(now) {
-            self.timings.add_outage(since, now);
+            self.timings.add_wait(since, now);
         }
         self.outages.respond(now);
     }

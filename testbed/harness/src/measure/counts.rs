@@ -114,8 +114,8 @@ pub struct TransactionCounts {
     pub write_skews: u64,
 }
 
-/// Outages as clients saw them. A service is *unavailable* while operations are in flight and none is answered for more
-/// than 100 ms. The whole period then counts.
+/// Outages as clients saw them. A service is *unavailable* while operations are in flight and none is answered for twice
+/// the time that slow but healthy operations take. The whole period then counts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Availability {
     /// The longest outage.
@@ -125,7 +125,7 @@ pub struct Availability {
 }
 
 impl Availability {
-    /// A longer wait without any answer counts as an outage.
+    /// Only a longer wait without any answer counts as an outage.
     pub const OUTAGE_MIN: Duration = Duration::from_millis(100);
 }
 

@@ -19,7 +19,7 @@ use sim::{DiskActivity, WorldStats};
 
 pub use self::counts::MinorityCounts;
 use self::counts::{
-    Availability, CompareAndSetCounts, LockAcquisitionCounts, Operations, Seen, Storage, TransactionCounts,
+    CompareAndSetCounts, LockAcquisitionCounts, Operations, Seen, Storage, TransactionCounts,
 };
 pub(crate) use self::timings::TimingLog;
 use self::window::WINDOW_MEASURES;
@@ -105,16 +105,16 @@ pub struct Sample {
     pub failed_transfers: u64,
     /// All zero unless a scheduler places the replicas.
     pub placement: PlacementCensus,
+    /// Whether the wire sizes of a protocol's messages leave out their content.
+    pub has_false_sizes: bool,
     /// The indexes that SQL clients have built.
     pub(crate) index_builds: u64,
     /// Further counters of the disks.
     pub(crate) disks: DiskActivity,
     /// How many operations have ended.
     pub(crate) ended: usize,
-    /// The start of the present outage, if there is one.
-    pub(crate) outage_since: Option<Time>,
-    /// Outages as clients saw them.
-    pub(crate) availability: Availability,
+    /// The start of the present wait for an answer, if it may become an outage.
+    pub(crate) waiting_since: Option<Time>,
     /// The number of the first group's leader, or 0 if it has none.
     pub(crate) leader: u64,
     /// The results of compare-and-sets.
@@ -196,7 +196,6 @@ measures! {
     later:
     false "minority-asked" "requests that reached a server cut off from a majority" |s| s.minority.asked;
     false "minority-answered" "requests that a server received and answered while cut off from a majority" |s| s.minority.answered;
-    true "outage-ms" "longest time in which clients waited and none got an answer, in milliseconds" |s| s.availability.longest.as_millis() as u64;
     true "leader" "the leader's node number, or 0 if there is none" |s| s.leader;
     false "swapped" "compare-and-sets that returned success" |s| s.swaps.done;
     false "refused" "compare-and-sets that found an unexpected value" |s| s.swaps.refused;

@@ -45,6 +45,8 @@ window_measures! {
     "response-max-ms" "longest response time" |w| percentile(w.responses(), 100);
     "unavailable-ms" "sum of the outages within the window, in milliseconds" |w| w.outages().fold(0.0, |sum, it| sum + it);
     "longest-unavailable-ms" "longest outage within the window, in milliseconds" |w| w.outages().fold(0.0, f64::max);
+    "outage-ms" "longest outage since the start of the run, in milliseconds"
+        |w| w.log.availability(w.until.waiting_since, w.until.at).longest.as_millis() as f64;
     "write-amplification" "bytes that engines write to their files per byte of keys and values"
         |w| w.growth(|s| s.engines.stats.bytes_written_to_files) / w.growth(|s| s.engines.stats.bytes_written_by_callers);
     "read-amplification" "reads from disks per answered operation"
@@ -53,7 +55,7 @@ window_measures! {
         |w| w.until.engines.file_bytes as f64 / w.until.engines.live_bytes as f64;
 }
 
-impl Window<'_> {
+impl<'a> Window<'a> {
     /// The value of a [measure](super::described), or `None` for an unknown name. A percentile of no operations is NaN.
     pub(crate) fn value(&self, name: &str) -> Option<f64> {
         let of_samples = || {
@@ -82,7 +84,7 @@ impl Window<'_> {
         self.timings().len() as f64 - self.growth(|sample| sample.operations.unknown)
     }
 
-    fn timings(&self) -> &[Timing] {
+    pub(crate) fn timings(&self) -> &'a [Timing] {
         self.log.timings.get(self.from.ended..self.until.ended).unwrap_or_default()
     }
 
@@ -96,9 +98,8 @@ impl Window<'_> {
 
     /// The part of each outage that lies in the window, in milliseconds.
     fn outages(&self) -> impl Iterator<Item = f64> {
-        let (start, end) = (self.from.at, self.until.at);
-        let ended = self.log.outages.iter().copied().filter(move |(_, until)| *until <= end);
-        let all = ended.chain(self.until.outage_since.map(|since| (since, end)));
+        let start = self.from.at;
+        let all = self.log.outages(self.until.waiting_since, self.until.at);
         all.map(move |(from, until)| until.max(start).since(from.max(start)).as_secs_f64() * 1e3)
     }
 }

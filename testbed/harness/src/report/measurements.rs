@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::rc::Rc;
+use std::time::Duration;
 
-use contract::Time;
+use contract::{NodeId, Time};
 
 use crate::measure::{self, Claim, Sample, TimingLog, Window};
 use crate::spec::RunSpec;
@@ -14,12 +15,31 @@ pub struct Measurements {
     pub(crate) log: TimingLog,
     pub(crate) from: Sample,
     pub(crate) until: Sample,
+    /// For each replica group, when which node became its leader.
+    pub(crate) elections: Vec<Vec<(Time, NodeId)>>,
+}
+
+/// The times of an operation that has ended.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct EndedOperation {
+    /// When it ended, to a millisecond.
+    pub at: Time,
+    /// From its invocation to its answer. `None` if it had no answer.
+    pub service: Option<Duration>,
+    /// From its arrival to its end.
+    pub response: Duration,
 }
 
 impl Measurements {
     /// The time at which measuring began: the first event after the warm-up, or the end of a run that had none.
     pub fn start(&self) -> Time {
         self.from.at
+    }
+
+    /// The end of the load.
+    pub fn end(&self) -> Time {
+        self.until.at
     }
 
     /// The spec of the run.
@@ -30,6 +50,56 @@ impl Measurements {
     /// Whether any node has been a leader, even during the warm-up.
     pub fn had_leader(&self) -> bool {
         self.until.seen.elections > 0
+    }
+
+    /// Whether the first leader was elected only after the warm-up.
+    pub fn includes_first_election(&self) -> bool {
+        self.had_leader() && self.from.seen.elections == 0
+    }
+
+    /// For how long each node was the latest leader of a group, summed over the groups.
+    pub fn leaderships(&self) -> BTreeMap<NodeId, Duration> {
+        let within = |at: Time| at.clamp(self.from.at, self.until.at);
+        let mut lengths = BTreeMap::new();
+        for elections in &self.elections {
+            let ends = elections.iter().skip(1).map(|(at, _)| *at).chain([self.until.at]);
+            for ((start, leader), end) in elections.iter().zip(ends) {
+                *lengths.entry(*leader).or_default() += within(end).since(within(*start));
+            }
+        }
+        lengths.retain(|_, length: &mut Duration| !length.is_zero());
+        lengths
+    }
+
+    /// Whether the wire sizes of a protocol's messages leave out their content.
+    pub fn has_false_sizes(&self) -> bool {
+        self.until.has_false_sizes
+    }
+
+    /// The operations that ended, in that order.
+    pub fn operations(&self) -> impl Iterator<Item = EndedOperation> {
+        let window = Window { from: &self.from, until: &self.until, log: &self.log, arrivals: &|_, _| 0 };
+        window.timings().iter().map(|timing| EndedOperation {
+            at: Time(u64::from(timing.ended_ms) * 1_000_000),
+            service: timing.latency.map(|micros| Duration::from_micros(micros.into())),
+            response: Duration::from_micros(timing.response.into()),
+        })
+    }
+
+    /// The start and the end of each period of over 100 ms in which clients waited and none got an answer. The first
+    /// may begin in the warm-up.
+    pub fn waits(&self) -> impl Iterator<Item = (Time, Time)> {
+        self.log.waits(self.until.waiting_since, self.until.at).filter(|(_, until)| *until > self.from.at)
+    }
+
+    /// A longer [wait](Self::waits) is an outage. It is twice the service time of slow but healthy operations.
+    pub fn outage_threshold(&self) -> Duration {
+        self.log.outage_threshold()
+    }
+
+    /// An operation with a longer response time is late. It is twice that of slow but healthy operations.
+    pub fn late_threshold(&self) -> Duration {
+        self.log.late_threshold()
     }
 
     /// Whether clients were still preloading keys when measuring began.

@@ -115,7 +115,9 @@ impl RunSpec {
     pub(crate) fn arrivals_between(&self, from: Time, until: Time) -> u64 {
         let of_client = |me| {
             let only = self.only.as_ref().map(|only| arrivals_of_client(only, me));
-            let is_invoked = |number: &u64| only.as_ref().is_none_or(|only| only.contains(number));
+            let first = if self.starts_loaded() { self.preloads_of(me) } else { 0 };
+            let is_invoked =
+                |number: &u64| *number >= first && only.as_ref().is_none_or(|only| only.contains(number));
             let earlier = Arrivals::new(self, me).times().take_while(|at| *at < until);
             earlier.zip(0..).filter(|(at, number)| *at >= from && is_invoked(number)).count() as u64
         };

@@ -18,6 +18,9 @@ pub struct KeyAccess {
     pub scan_length: Option<u32>,
     /// The length of a first phase, in which the clients only write every key once.
     pub preload: Option<Duration>,
+    /// Whether the preload is the run's [start-up](super::RunSpec::has_start_up), and so lasts as long as it needs.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub starts_loaded: bool,
     /// For this many operations of all clients the data only grows, then for as many it only shrinks, and so on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tide: Option<NonZeroU32>,

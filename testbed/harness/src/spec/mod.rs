@@ -11,6 +11,7 @@ pub mod arrivals;
 mod built_in;
 mod exposure;
 mod keys;
+mod place;
 pub mod plan;
 mod read_back;
 mod recovery;
@@ -33,6 +34,7 @@ use sim::config::{WorldConfig, WorldSettings};
 pub use self::built_in::{EngineSpec, PlacementSpec, ServiceKind};
 pub use self::exposure::{Exposure, FaultDetails, StallPlaces};
 pub use self::keys::{KeyAccess, KeyDistribution};
+pub use self::place::Place;
 use self::plan::{
     Branch, Cause, Checks, ClientGroups, Limits, PlannedFault, Predicate, TransactionPlan, Trigger,
     WorkloadPlan,
@@ -137,6 +139,9 @@ pub struct RunSpec {
     /// The nodes of each zone. An unlisted node forms its own zone.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub zones: Vec<Vec<NodeId>>,
+    /// The place of each node, if the nodes were renumbered to put the first leader in a chosen place.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub places: Vec<Place>,
     /// The initial membership. By default all nodes vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub founders: Option<Membership>,
@@ -211,6 +216,7 @@ impl RunSpec {
             busy_loops: Vec::new(),
             limits: Limits::default(),
             zones: Vec::new(),
+            places: Vec::new(),
             founders: None,
             checks,
             spares_recovery: false,
@@ -270,7 +276,7 @@ impl RunSpec {
 
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
     pub fn has_overtime(&self) -> bool {
-        self.read_back.at_end || self.call_model().is_some() || self.has_start_up()
+        self.read_back.at_end || self.call_model().is_some() || self.system.layout().has_start_up()
     }
 
     /// The spec in the time of a run whose load starts at `start`.
@@ -348,8 +354,13 @@ impl RunSpec {
         self.key_accesses.iter().filter_map(|access| access.preload).max().unwrap_or_default()
     }
 
+    /// Whether the load waits for the end of the preload.
+    pub fn starts_loaded(&self) -> bool {
+        self.key_accesses.iter().any(|access| access.starts_loaded)
+    }
+
     /// How many keys a client preloads. The clients of a workload take its keys in turn.
-    pub(crate) fn preloads_of(&self, client: ClientId) -> u64 {
+    pub fn preloads_of(&self, client: ClientId) -> u64 {
         let (workload, place) = (self.workload_of(client), client.slot() / self.workloads.len());
         let keys = self.key_access(workload).preload.map_or(0, |_| self.workloads[workload].keys);
         (keys as usize).saturating_sub(place).div_ceil(self.clients_of(workload).max(1)) as u64

@@ -107,9 +107,9 @@ impl RunSpec {
         self.system.layout().names()
     }
 
-    /// Whether the load waits for services to become ready, or for a test's first commands.
+    /// Whether the load waits for services to become ready, for a test's first commands, or for the preload.
     pub fn has_start_up(&self) -> bool {
-        self.system.layout().has_start_up()
+        self.system.layout().has_start_up() || self.starts_loaded()
     }
 
     pub(crate) fn speaks(&self, protocol: ClientProtocol) -> bool {

@@ -9,6 +9,7 @@ pub mod monitor;
 mod observer;
 mod placement;
 mod replica_progress;
+mod sizes;
 pub mod stability;
 mod step;
 
@@ -31,6 +32,7 @@ use self::milestones::{Milestone, Milestones};
 use self::monitor::{Breach, Monitor, MonitorSet};
 use self::placement::PlacementMonitor;
 use self::replica_progress::GroupProgress;
+use self::sizes::SizeCheck;
 use self::stability::{Connectivity, StabilityMonitor};
 pub use self::step::{Step, StepEffect, StepListener};
 use crate::history::order::{OperationOrder, RequestOf};
@@ -57,7 +59,9 @@ struct GroupMonitoringState<R: Replica> {
     finding: Option<Violation>,
     seen: Seen,
     failed_transfers: u64,
-    last_leader: Option<NodeId>,
+    /// When which node became leader.
+    elections: Vec<(Time, NodeId)>,
+    sizes: SizeCheck,
     /// The live leaders.
     leading: BTreeSet<NodeId>,
     /// The start of the current period without a leader.
@@ -129,7 +133,8 @@ impl<R: Replica> Watch<R> {
             finding: None,
             seen: Seen::default(),
             failed_transfers: 0,
-            last_leader: None,
+            elections: Vec::new(),
+            sizes: SizeCheck::new(nodes),
             leading: BTreeSet::new(),
             leaderless_since: Some(Time::ZERO),
             logs: vec![(Index::ZERO, Index::ZERO); nodes],
@@ -382,6 +387,17 @@ impl<R: Replica> Watch<R> {
         self.state.borrow().seen
     }
 
+    /// When which node became leader.
+    pub fn elections(&self) -> Vec<(Time, NodeId)> {
+        self.state.borrow().elections.clone()
+    }
+
+    /// Whether the messages have the default size, or fewer bytes than the commands that they have carried.
+    pub fn has_false_sizes(&self) -> bool {
+        let state = self.state.borrow();
+        state.sizes.is_false(state.seen.peer_bytes)
+    }
+
     /// How many leadership transfers a leader has refused or given up.
     pub fn failed_transfers(&self) -> u64 {
         self.state.borrow().failed_transfers
@@ -439,11 +455,12 @@ impl<R: Replica> Watch<R> {
             }
         }
         seen.two_leaders_at_once += u64::from(state.leading.len() > 1);
-        if state.last_leader.replace(node).is_some_and(|previous| previous != node) {
+        if state.elections.last().is_some_and(|(_, previous)| *previous != node) {
             seen.leader_changes += 1;
             let writing = self.records.borrow().awaits_write(self.group);
             seen.leader_changes_with_write_in_flight += u64::from(writing);
         }
+        state.elections.push((self.now(), node));
     }
 
     /// Counts the effects of an event. Returns whether they do more than send messages and arm timers.
@@ -457,6 +474,7 @@ impl<R: Replica> Watch<R> {
                 Effect::Send { message, .. } => {
                     state.seen.peer_messages += 1;
                     state.seen.peer_bytes += message.wire_size() as u64;
+                    state.sizes.has_own_size |= R::has_own_size(message);
                     continue;
                 }
                 Effect::SetTimer { .. } | Effect::CancelTimer(_) => continue,

@@ -136,6 +136,7 @@ impl<R: Replica> Observer<R> for Watch<R> {
         {
             let state = &mut *self.state.borrow_mut();
             state.seen.entries_applied += 1;
+            state.sizes.applied(node, entry);
             self.set_applied(state, node, entry.mark.index);
             if let Some(order) = &mut state.order {
                 order.applied(entry);

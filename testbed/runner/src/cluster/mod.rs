@@ -138,6 +138,11 @@ impl<R: Replica> System for ProtocolCluster<R> {
         self.sql.iter_mut().for_each(|sql| sql.start_clients(&self.world));
     }
 
+    fn begin_load(&mut self, spec: &Rc<RunSpec>) {
+        self.spec = Rc::clone(spec);
+        self.clients.iter_mut().for_each(|client| client.begin_load(spec));
+    }
+
     // Inlining avoids another copy of the event, which is large.
     #[inline(always)]
     fn deliver(&mut self, event: Event<PacketOf<R>>) {
@@ -239,6 +244,7 @@ impl<R: Replica> System for ProtocolCluster<R> {
         sample.catch_up =
             self.watches.all().iter().map(|watch| watch.longest_catch_up()).max().unwrap_or_default();
         sample.failed_transfers = self.watches.all().iter().map(|watch| watch.failed_transfers()).sum();
+        sample.has_false_sizes = self.watches.all().iter().any(|watch| watch.has_false_sizes());
         sample.placement = self.spec.placement.map_or_else(Default::default, |_| self.census());
         let nodes = (1..=self.spec.world.nodes).map(NodeId);
         let engines = &mut sample.engines;
@@ -269,6 +275,7 @@ impl<R: Replica> System for ProtocolCluster<R> {
         let mut remains = Remains::default();
         remains.order = self.watches.of(GroupId(0)).take_order(records);
         remains.facts = self.watches.all().iter().flat_map(|watch| watch.losses()).map(Fact::from).collect();
+        remains.elections = self.watches.all().iter().map(|watch| watch.elections()).collect();
         remains
     }
 }

@@ -25,6 +25,10 @@ pub struct Chapter {
     pub facts: Vec<(&'static str, String)>,
     /// The curves right below the verdict.
     pub curves: Vec<Curve>,
+    /// The events to mark in each plot of lines whose horizontal axis has this label: a position and a name each. The
+    /// points of that axis must be numbers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub events: Option<(String, Vec<(f64, String)>)>,
     /// The tables and plots below the verdict.
     pub sections: Vec<Section>,
 }

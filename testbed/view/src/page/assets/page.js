@@ -22,12 +22,12 @@ function header({ title, tone, verdict, reason, reproduce, facts }) {
 }
 
 // A table cell whose text is a chapter's title becomes a link to that chapter.
-function sections({ evidence, curves, sections }, chapters) {
+function sections({ evidence, curves, events, sections }, chapters) {
   const places = new Map(chapters.map(({ title }, place) => [title, place + 1]));
   const cell = (text) => (places.has(text) ? el('a', { href: `#${places.get(text)}` }, text) : text);
   const content = ({ title, head, rows, about, plots }) => rows
     ? table(title, head, rows.map((row) => row.map(cell)))
-    : [el('p', { class: 'dim' }, about), el('div', { class: 'plots' }, plots.map((plot) => (plot.marks ? marksPlot : linesPlot)(plot)))];
+    : [el('p', { class: 'dim' }, about), el('div', { class: 'plots' }, plots.map((plot) => (plot.marks ? marksPlot : linesPlot)(plot, events)))];
   return [
     evidence.length > 0 && section('Evidence', table('Evidence', ['What the check says'], evidence.map((line) => [el('samp', {}, line)]))),
     curves.length > 0 && el('div', { class: 'plots' }, curves.map(curvePlot)),

@@ -24,8 +24,27 @@ function marksPlot({ title, marks }) {
 // Curves differ in dash pattern as well as colour, for colour-blind readers.
 const DASHES = ['none', '7 3', '2 3', '9 3 2 3'];
 
-function linesPlot({ title, across, points, logarithmic, series }) {
-  const [height, top, bottom] = [logarithmic ? 280 : 160, 8, 36];
+// Labels of events that lie closer than this percentage of the axis would overlap.
+const EVENT_GAP = 12;
+
+// A vertical line for each event. A line has its name as a tooltip, and as a label if there is room.
+function eventMarks(events, points, bottom) {
+  const [first, last] = [points[0], points.at(-1)].map(Number);
+  let labelled = -Infinity;
+  return events.filter(([at]) => at >= first && at <= last).map(([at, name]) => {
+    const share = (100 * (at - first)) / (last - first || 1);
+    const hasRoom = share - labelled >= EVENT_GAP;
+    if (hasRoom) labelled = share;
+    return svg('g', {},
+      svg('title', {}, `${name} at ${number(at)}`),
+      svg('line', { class: 'zero', 'stroke-dasharray': '2 2', x1: `${share}%`, x2: `${share}%`, y1: hasRoom ? 12 : 16, y2: bottom }),
+      hasRoom && svg('text', { x: `${share}%`, y: 9, 'text-anchor': 'middle' }, name));
+  });
+}
+
+function linesPlot({ title, across, points, logarithmic, series }, [eventAxis, events] = []) {
+  const hasEvents = across === eventAxis;
+  const [height, top, bottom] = [logarithmic && !hasEvents ? 280 : 160, hasEvents ? 20 : 8, 36];
   const scaled = logarithmic ? Math.log10 : (value) => value;
   const isShown = (value) => value != null && Number.isFinite(scaled(value));
   const all = series.flatMap((curve) => curve.values).filter(isShown).map(scaled);
@@ -34,12 +53,13 @@ function linesPlot({ title, across, points, logarithmic, series }) {
   const x = (place) => (100 * place) / Math.max(points.length - 1, 1);
   const y = (value) => top + ((height - top - bottom) * (most - value)) / (most - least);
   const stroke = (place) => ({ class: `curve ${colour(series[place].colour)}`, 'stroke-dasharray': DASHES[place % DASHES.length] });
-  const every = logarithmic ? 3 : roundUp(Math.max(points.length / 6, 1));
+  const every = logarithmic && !hasEvents ? 3 : roundUp(Math.max(points.length / 6, 1));
   const picture = svg('svg', { height, role: 'img', 'aria-label': `${title} by ${across}` },
     (logarithmic ? range(least, most + 1) : [0, most / 2, most]).map((level) => [
       svg('line', { class: 'rule', x1: 0, x2: '100%', y1: y(level), y2: y(level) }),
       svg('text', { x: -6, y: y(level) + 4, 'text-anchor': 'end' }, number(logarithmic ? 10 ** level : level)),
     ]),
+    hasEvents && eventMarks(events, points, height - bottom),
     points.map((name, place) => place % every === 0 && svg('text', { x: `${x(place)}%`, y: height - 20, 'text-anchor': 'middle' }, name)),
     svg('text', { x: '50%', y: height - 3, 'text-anchor': 'middle' }, across),
     svg('svg', { viewBox: `0 0 100 ${height}`, preserveAspectRatio: 'none' },
@@ -50,7 +70,7 @@ function linesPlot({ title, across, points, logarithmic, series }) {
   const key = ({ name }, place) =>
     el('span', {}, svg('svg', { width: 28, height: 10, 'aria-hidden': true }, svg('line', { ...stroke(place), x2: 28, y1: 5, y2: 5 })), name);
   const numbers = points.map((name, place) => [name, ...series.map(({ values }) => number(values[place]))]);
-  return el('figure', { class: 'lines' },
+  return el('figure', { class: hasEvents ? 'lines wide' : 'lines' },
     el('figcaption', {}, title),
     picture,
     series.length > 1 && el('p', { class: 'legend' }, series.map(key)),

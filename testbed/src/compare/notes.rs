@@ -1,0 +1,257 @@
+//! The differences between variants that a comparison cannot remove. Each is told beside the metrics that it affects.
+
+use std::collections::BTreeSet;
+use std::fmt;
+use std::time::Duration;
+
+use contract::Channel;
+use run::RunSpec;
+use serde::Serialize;
+use sim::config::Latency;
+
+use super::Variants;
+use super::facts::RunFacts;
+use super::settings::{option_text, suspicion, suspicion_text};
+use super::wording::{figure, grouped, listed};
+use crate::registry::{self, Protocol};
+use crate::report::Availability;
+use crate::units::{format_duration, parse_duration};
+
+const SPEED: &[&str] = &["throughput", "dropped", "response p50", "service p50"];
+const TAIL: &[&str] = &["response p99", "service p99"];
+const OUTAGE: &[&str] = &["longest outage", "total outage"];
+const RECOVERY: &[&str] = &["elections", "catch-up"];
+const TRAFFIC: &[&str] = &["messages per operation", "bytes per operation"];
+const SYNCS: &[&str] = &["fsyncs per operation"];
+const SPACE: &[&str] = &["write amplification", "read amplification", "space amplification"];
+
+/// The metrics that each cause affects, and its sentence if it applies.
+type Cause = (&'static [&'static [&'static str]], fn(&Ranked<'_>) -> Option<String>);
+
+const CAUSES: &[Cause] = &[
+    (&[SPEED, TAIL], leader_places),
+    (&[SPEED, TAIL, SYNCS], log_in_memory),
+    (&[TRAFFIC], uncounted_packets),
+    (&[SPEED, TAIL, OUTAGE], retransmission),
+    (&[TAIL, OUTAGE], lost_requests),
+    (&[TAIL, OUTAGE, RECOVERY], spread_of_timeouts),
+    (&[OUTAGE, RECOVERY], further_timers),
+    (&[SPEED, TAIL, OUTAGE, RECOVERY, TRAFFIC], early_suspicion),
+    (&[SPEED, TAIL, TRAFFIC], early_retries),
+    (&[SPEED, TAIL, OUTAGE, RECOVERY], late_election),
+    (&[OUTAGE], outage_threshold),
+    (&[SPEED, TAIL], free_reads),
+    (&[SPEED, TAIL, SPACE], compression),
+];
+
+/// A fact that a reader of the conclusion must know.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+#[non_exhaustive]
+pub struct Note {
+    /// The names of the metrics that it affects.
+    pub metrics: Vec<&'static str>,
+    /// The fact, in sentences.
+    pub text: String,
+}
+
+impl fmt::Display for Note {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let metrics = Vec::from_iter(self.metrics.iter().map(|metric| (*metric).to_owned()));
+        write!(f, "On {}: {}", listed(&metrics), self.text)
+    }
+}
+
+/// The notes on some metrics. `specs` has one run of each variant.
+pub(super) fn notes(variants: &Variants, specs: &[RunSpec], metrics: &[&'static str]) -> Vec<Note> {
+    let ranked = Ranked { variants, specs, indices: variants.ranked() };
+    let note = |(affected, text): &Cause| {
+        let is_affected = |metric: &&str| affected.iter().any(|group| group.contains(metric));
+        let metrics = Vec::from_iter(metrics.iter().copied().filter(is_affected));
+        if metrics.is_empty() || ranked.indices.len() < 2 {
+            return None;
+        }
+        Some(Note { metrics, text: text(&ranked)? })
+    };
+    CAUSES.iter().filter_map(note).collect()
+}
+
+/// The ranked variants.
+struct Ranked<'a> {
+    variants: &'a Variants,
+    specs: &'a [RunSpec],
+    indices: Vec<usize>,
+}
+
+impl Ranked<'_> {
+    fn specs(&self) -> impl Iterator<Item = &RunSpec> {
+        self.indices.iter().map(|variant| &self.specs[*variant])
+    }
+
+    fn runs(&self) -> impl Iterator<Item = &RunFacts> {
+        self.indices.iter().flat_map(|variant| &self.variants.facts[*variant])
+    }
+
+    /// The highest mean of a metric.
+    fn highest(&self, metric: &str) -> f64 {
+        self.indices.iter().map(|variant| self.variants.mean(metric, *variant)).fold(0.0, f64::max)
+    }
+
+    fn differ_in<T: PartialEq>(&self, part: impl Fn(&RunSpec) -> T) -> bool {
+        grouped(self.specs().map(|spec| (part(spec), ()))).len() > 1
+    }
+
+    /// Each protocol once, with its first spec.
+    fn protocols(&self) -> Vec<(&'static Protocol, &RunSpec)> {
+        let by_name = grouped(self.specs().map(|spec| (&spec.system.name, spec)));
+        let known = by_name.into_iter().filter_map(|(name, specs)| Some((registry::find(name)?, specs[0])));
+        known.filter(|(protocol, _)| protocol.channel.is_some()).collect()
+    }
+
+    /// The names of the protocols with a trait, unless all or none have it.
+    fn only(&self, has_trait: impl Fn(&Protocol) -> bool) -> Option<String> {
+        let all = self.protocols();
+        let names = all.iter().filter(|(it, _)| has_trait(it)).map(|(it, _)| it.named.name.to_owned());
+        let names = Vec::from_iter(names);
+        (!names.is_empty() && names.len() < all.len()).then(|| listed(&names))
+    }
+
+    /// Whether several protocols are compared, and leaders change.
+    fn compare_failovers(&self) -> bool {
+        self.protocols().len() > 1 && self.highest("elections") > 0.0
+    }
+}
+
+fn is_on_streams(protocol: &Protocol) -> bool {
+    protocol.channel == Some(Channel::Stream)
+}
+
+fn leader_places(ranked: &Ranked<'_>) -> Option<String> {
+    // Variants that lie in other zones must have their leaders elsewhere.
+    let places = |variant: &usize| {
+        let places = ranked.specs[*variant].places.iter();
+        BTreeSet::from_iter(places.map(|place| place.zone.as_deref().ok_or(place.listed_as)))
+    };
+    let are_apart = |one: &usize, other: &usize| {
+        places(one) == places(other) && ranked.variants.are_led_apart(*one, *other)
+    };
+    let all = &ranked.indices;
+    all.iter()
+        .any(|one| all.iter().any(|other| are_apart(one, other)))
+        .then(|| "the leaders were in different places, because each protocol chooses its own.".to_owned())
+}
+
+fn log_in_memory(ranked: &Ranked<'_>) -> Option<String> {
+    let names = ranked.only(|protocol| !protocol.failures.stable_storage)?;
+    Some(format!(
+        "the log of {names} is in memory, so a commit waits for no disk. A crash of all nodes loses it."
+    ))
+}
+
+fn uncounted_packets(ranked: &Ranked<'_>) -> Option<String> {
+    let names = ranked.only(is_on_streams)?;
+    Some(format!("the streams of {names} order and resend messages, and their own packets are not counted."))
+}
+
+fn retransmission(ranked: &Ranked<'_>) -> Option<String> {
+    let names = ranked.only(is_on_streams).filter(|_| ranked.runs().any(|run| run.has_lost_messages))?;
+    let after = format_duration(ranked.specs().next()?.world.streams.resend_after);
+    Some(format!(
+        "the streams of {names} resend a lost packet after up to {after}. The others recover with their own messages."
+    ))
+}
+
+fn shortest_retry(spec: &RunSpec) -> Option<Duration> {
+    spec.workloads.iter().map(|workload| workload.retry_after.0).min()
+}
+
+fn lost_requests(ranked: &Ranked<'_>) -> Option<String> {
+    let retry = ranked.specs().filter_map(shortest_retry).min()?;
+    let text =
+        format!("a client resends a lost request only after {} (`retry-after`).", format_duration(retry));
+    ranked.runs().any(|run| run.has_lost_messages).then_some(text)
+}
+
+fn spread_of_timeouts(ranked: &Ranked<'_>) -> Option<String> {
+    let protocols = ranked.protocols().into_iter();
+    let times =
+        grouped(protocols.filter_map(|(it, spec)| Some((suspicion_text(spec)?, it.named.name.to_owned()))));
+    let each = Vec::from_iter(times.iter().map(|(time, names)| format!("after {time} in {}", listed(names))));
+    (ranked.compare_failovers() && each.len() > 1)
+        .then(|| format!("followers suspect their leader {}.", each.join(", but ")))
+}
+
+fn further_timers(ranked: &Ranked<'_>) -> Option<String> {
+    let timers = |(protocol, spec): (&Protocol, &RunSpec)| {
+        let of_suspicion = (protocol.options.suspecting_after)(Duration::from_secs(1));
+        let options = (protocol.options.completed)(&spec.system.options);
+        let others = options.iter().filter(|(name, _)| !of_suspicion.contains_key(*name));
+        // ZooKeeper's limits are times too, in ticks.
+        let timers = others
+            .filter(|(name, value)| name.ends_with("-limit") || parse_duration(&option_text(value)).is_ok());
+        let timers = Vec::from_iter(timers.map(|(name, value)| format!("{name} = {}", option_text(value))));
+        (!timers.is_empty()).then(|| format!("{} has {}", protocol.named.name, timers.join(", ")))
+    };
+    let each = Vec::from_iter(ranked.protocols().into_iter().filter_map(timers));
+    (ranked.compare_failovers() && !each.is_empty())
+        .then(|| format!("further timers in `cluster.options` can slow a recovery: {}.", each.join("; ")))
+}
+
+/// The longest round trip between two zones.
+fn round_trip(spec: &RunSpec) -> Duration {
+    let median =
+        |latency| if let Latency::LogNormal { median, .. } = latency { median } else { Duration::ZERO };
+    2 * spec.world.links.iter().map(|rule| median(rule.net.latency)).max().unwrap_or_default()
+}
+
+fn early_suspicion(ranked: &Ranked<'_>) -> Option<String> {
+    let is_early =
+        |spec: &&RunSpec| suspicion(spec).is_some_and(|silence| *silence.start() < round_trip(spec));
+    let round_trip = format_duration(round_trip(ranked.specs().find(is_early)?));
+    Some(format!("followers may suspect a healthy leader. Raise `cluster.suspect-after` above {round_trip}."))
+}
+
+fn early_retries(ranked: &Ranked<'_>) -> Option<String> {
+    let is_early = |variant: &usize| {
+        let spec = &ranked.specs[*variant];
+        let millis =
+            (round_trip(spec).as_secs_f64() * 1e3).max(ranked.variants.mean("service p50", *variant));
+        shortest_retry(spec).is_some_and(|retry| retry.as_secs_f64() * 1e3 < millis)
+    };
+    let text = "clients retry before an answer can arrive. Raise `workload.retry-after`.";
+    ranked.indices.iter().any(is_early).then(|| text.to_owned())
+}
+
+fn late_election(ranked: &Ranked<'_>) -> Option<String> {
+    let is_late =
+        |variant: &&usize| ranked.variants.facts[**variant].iter().any(|run| run.includes_first_election);
+    let names = ranked.variants.names_of(&Vec::from_iter(ranked.indices.iter().filter(is_late).copied()));
+    (!names.is_empty()).then(|| {
+        format!(
+            "some runs of {} had no leader before the warm-up ended. Raise `budget.warm-up`.",
+            listed(&names)
+        )
+    })
+}
+
+fn outage_threshold(ranked: &Ranked<'_>) -> Option<String> {
+    let highest = ranked.runs().map(|run| run.outage_threshold).max()?;
+    let millis = figure(highest.as_secs_f64() * 1e3);
+    (highest > Availability::OUTAGE_MIN)
+        .then(|| format!("healthy operations are slow, so waits of up to {millis} ms count as no outage."))
+}
+
+fn free_reads(ranked: &Ranked<'_>) -> Option<String> {
+    let compare_storage =
+        ranked.differ_in(|spec| spec.engine.clone()) || ranked.differ_in(|spec| spec.world.disk);
+    let reads = |spec: &RunSpec| spec.workloads.iter().any(|it| it.mix.get + it.mix.scan > 0.0);
+    (compare_storage && ranked.specs().any(reads) && ranked.highest("read amplification") == 0.0).then(|| {
+        "no read reached a disk. To change that, preload more data than `disk.page-cache` and `engine.cache` hold."
+            .to_owned()
+    })
+}
+
+fn compression(ranked: &Ranked<'_>) -> Option<String> {
+    let text =
+        "compression gains far more than on real data. The values are mostly padding, and it takes no time.";
+    ranked.specs().any(|spec| spec.engine.compresses).then(|| text.to_owned())
+}
