@@ -194,3 +194,15 @@ fn table_of_runs_comes_with_the_unit_of_each_column() {
     assert_eq!(runs.lines().next(), Some(&*columns.join(",")));
     assert!(units.contains("\nlatency_p50,ms,whole run\n") && units.contains("\nwarm_dropped,%,"), "{units}");
 }
+
+#[test]
+fn overflow_pages_are_named_where_they_decide_the_space() {
+    let dir = TestDir::new("compare-overflow");
+    dir.write("store.toml", format!("{STORE}\ncompare.metrics = ['space amplification']"));
+    let line =
+        "compare store.toml --seeds 0 --json --vary cluster.engine=lsm,btree --set workload.preload=true";
+    let notes_at =
+        |size| notes(&dir.line(&format!("{line} --set workload.value-size={size}")).exits(0).json());
+    assert_eq!(notes_at("900B"), "");
+    assert!(notes_at("1KiB").contains("a page of its own"), "{}", notes_at("1KiB"));
+}

@@ -25,6 +25,9 @@ const TRAFFIC: &[&str] = &["messages per operation", "bytes per operation"];
 const SYNCS: &[&str] = &["fsyncs per operation"];
 const SPACE: &[&str] = &["write amplification", "read amplification", "space amplification"];
 
+/// The size of a preloaded key in an engine. Other keys are a little shorter.
+const KEY_BYTES: usize = 10;
+
 /// The metrics that each cause affects, and its sentence if it applies.
 type Cause = (&'static [&'static [&'static str]], fn(&Ranked<'_>) -> Option<String>);
 
@@ -42,6 +45,7 @@ const CAUSES: &[Cause] = &[
     (&[OUTAGE], outage_threshold),
     (&[SPEED, TAIL], free_reads),
     (&[SPEED, TAIL, SPACE], compression),
+    (&[SPACE], overflow_pages),
 ];
 
 /// A fact that a reader of the conclusion must know.
@@ -254,4 +258,15 @@ fn compression(ranked: &Ranked<'_>) -> Option<String> {
     let text =
         "compression gains far more than on real data. The values are mostly padding, and it takes no time.";
     ranked.specs().any(|spec| spec.engine.compresses).then(|| text.to_owned())
+}
+
+fn overflow_pages(ranked: &Ranked<'_>) -> Option<String> {
+    let smallest = ranked.specs().find_map(|spec| {
+        let largest = spec.workloads.iter().map(|workload| workload.value_size).max()?;
+        registry::overflows_from(&spec.engine, KEY_BYTES + largest)
+    })?;
+    Some(format!(
+        "the B-tree gives each value of {} bytes or more a page of its own. A larger `engine.page` raises that limit.",
+        smallest - KEY_BYTES
+    ))
 }

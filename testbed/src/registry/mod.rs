@@ -36,11 +36,17 @@ pub const PROTOCOLS: &[Protocol] = &[];
 pub const ENGINES: &[Named] = &[];
 
 #[cfg(feature = "built-in")]
-pub(crate) use runner::engine::memory as engine_memory;
+pub(crate) use runner::engine::{memory as engine_memory, overflows_from};
 
 /// The bytes of an engine's memtable and of its cache. There are no engines without the feature `built-in`.
 #[cfg(not(feature = "built-in"))]
 pub(crate) fn engine_memory(_: &run::spec::EngineSpec) -> Option<(usize, usize)> {
+    None
+}
+
+/// The smallest pair that takes an overflow page. There are no engines without the feature `built-in`.
+#[cfg(not(feature = "built-in"))]
+pub(crate) fn overflows_from(_: &run::spec::EngineSpec, _: usize) -> Option<usize> {
     None
 }
 
