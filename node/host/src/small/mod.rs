@@ -24,6 +24,7 @@ mod confirm;
 mod message;
 mod out;
 mod record;
+mod size;
 mod snapshot;
 #[cfg(test)]
 mod tests;
@@ -43,6 +44,7 @@ pub use adapted::Adapted;
 pub use message::{Message, Timer};
 pub use out::Out;
 pub use record::Record;
+pub use size::serialized_size;
 pub use text::Text;
 
 /// A protocol that replicates a log. See the [module](self).
@@ -116,8 +118,10 @@ pub trait Protocol: Clone + Debug + Send + Sync + Sized + 'static {
     fn keeps(_options: &Self::Options) -> RangeInclusive<u64> {
         100..=1000
     }
-    /// A message's wire size in bytes, which affects its transmission time. The default is its size in memory,
-    /// excluding the data it points to.
+    /// A message's wire size in bytes, which affects its transmission time. Implement it with [`serialized_size`].
+    ///
+    /// The default is the size in memory, without the data on the heap, so entries travel almost for free. Where bytes
+    /// matter, `seedbed compare` does not rank a protocol that keeps the default.
     fn wire_size(message: &Self::Message) -> usize {
         size_of_val(message)
     }
