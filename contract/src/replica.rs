@@ -386,6 +386,8 @@ pub trait Replica: Clone + Debug + Eq + Hash + Send + Sync + Sized + 'static {
     /// Whether a request that is retried at any server still takes effect only once. Either the service's sessions or
     /// the protocol may ensure this.
     const RETRIES_ARE_SAFE: bool = true;
+    /// Whether reads belong at another node than writes. A client then follows the redirects of each kind separately.
+    const READS_AT_FOLLOWERS: bool = false;
     /// Its options, which are part of a scenario.
     type Options: ProtocolOptions;
     /// The messages between replicas. Traces show a message with `{}`, and reports with `{:#}`.
