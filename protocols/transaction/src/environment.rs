@@ -32,6 +32,10 @@ pub trait Transport<Q> {
     fn set_timer(&self, timer: TimerId, within: RangeInclusive<Duration>);
     /// Disarms a timer.
     fn cancel_timer(&self, timer: TimerId);
+    /// Whether a request is a read that belongs at another server than the group's writes.
+    fn is_read_at_follower(&self, _op: &Q) -> bool {
+        false
+    }
     /// A request is about to be sent for the first time.
     fn request_started(&self, _group: GroupId, _op: &Q) {}
     /// A request was answered or timed out.

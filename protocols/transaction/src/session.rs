@@ -32,16 +32,24 @@ pub struct Session<Q> {
     asked: u64,
     /// The requests in flight. Each slot has its own timers.
     calls: Vec<Option<PendingRequest<Q>>>,
-    /// The presumed leader of each group.
-    leaders: BTreeMap<GroupId, NodeId>,
+    /// The presumed server of each route. Most groups have one route, to their leader.
+    presumed: BTreeMap<Route, NodeId>,
     /// The servers that have not answered since a request got no response, each with that request's group.
     silent: BTreeMap<NodeId, GroupId>,
+}
+
+/// The requests that belong at the same server.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Route {
+    group: GroupId,
+    /// See [`Transport::is_read_at_follower`]. On one route, such reads and the writes would redirect each other.
+    is_read_at_follower: bool,
 }
 
 /// A request in flight.
 struct PendingRequest<Q> {
     seq: u64,
-    group: GroupId,
+    route: Route,
     ask: Q,
     /// The server that was tried last.
     server: NodeId,
@@ -83,8 +91,8 @@ impl<Q: Clone> Session<Q> {
         retry_after: RangeInclusive<Duration>,
         retries: bool,
     ) -> Self {
-        let (calls, leaders, silent) = Default::default();
-        Self { me, transport, retry_after, retries, overload_retries: 0, asked: 0, calls, leaders, silent }
+        let (calls, presumed, silent) = Default::default();
+        Self { me, transport, retry_after, retries, overload_retries: 0, asked: 0, calls, presumed, silent }
     }
 
     /// Lets a request return to an overloaded server this often in a row.
@@ -96,14 +104,15 @@ impl<Q: Clone> Session<Q> {
     pub fn ask(&mut self, group: GroupId, ask: Q, timeout: Duration) -> u64 {
         self.asked += 1;
         self.transport.request_started(group, &ask);
-        let server = self.first_server(group);
+        let route = Route { group, is_read_at_follower: self.transport.is_read_at_follower(&ask) };
+        let server = self.first_server(route);
         let slot = self.calls.iter().position(Option::is_none).unwrap_or(self.calls.len());
         if slot == self.calls.len() {
             self.calls.push(None);
         }
         self.calls[slot] = Some(PendingRequest {
             seq: self.asked,
-            group,
+            route,
             ask,
             server,
             redirects: 0,
@@ -116,18 +125,19 @@ impl<Q: Clone> Session<Q> {
     }
 
     /// Chooses the server for a request's first attempt.
-    fn first_server(&mut self, group: GroupId) -> NodeId {
-        let leader = self.leaders.entry(group).or_insert_with(|| {
+    fn first_server(&mut self, route: Route) -> NodeId {
+        let group = route.group;
+        let presumed = self.presumed.entry(route).or_insert_with(|| {
             // Clients start at different servers.
             let servers = self.transport.servers(group);
             servers[usize::from(self.me.0) % servers.len()]
         });
         // Otherwise a scan would wait for the same dead server once in each region. Retries still try all servers.
-        if self.silent.get(leader).is_some_and(|finder| *finder != group) {
+        if self.silent.get(presumed).is_some_and(|finder| *finder != group) {
             let mut servers = self.transport.servers(group).into_iter();
-            *leader = servers.find(|server| !self.silent.contains_key(server)).unwrap_or(*leader);
+            *presumed = servers.find(|server| !self.silent.contains_key(server)).unwrap_or(*presumed);
         }
-        *leader
+        *presumed
     }
 
     /// Handles a timer. Returns the request that it ended, if any.
@@ -165,7 +175,7 @@ impl<Q: Clone> Session<Q> {
             Err(_) if from != Address::Node(call.server) => {}
             Err(Rejection::NotLeader { leader: Some(leader) }) if call.redirects < MAX_REDIRECTS => {
                 call.redirects += 1;
-                self.leaders.insert(call.group, leader);
+                self.presumed.insert(call.route, leader);
                 self.send(slot);
             }
             // The request may still take effect, and a retry could apply it twice. Wait for the timeout.
@@ -182,10 +192,10 @@ impl<Q: Clone> Session<Q> {
     fn send(&mut self, slot: usize) {
         let call =
             self.calls[slot].as_mut().expect("Session::send was called for a slot with no pending request");
-        call.server = self.leaders[&call.group];
+        call.server = self.presumed[&call.route];
         call.refusal = None;
         let request = Request { client: self.me, seq: call.seq, op: call.ask.clone() };
-        self.transport.send(call.server, call.group, request);
+        self.transport.send(call.server, call.route.group, request);
         if self.retries {
             self.transport.set_timer(retry_timer(slot), self.retry_after.clone());
         }
@@ -195,24 +205,24 @@ impl<Q: Clone> Session<Q> {
     fn try_next_server(&mut self, slot: usize) {
         let call = self.calls[slot].as_ref().expect("a timer fired for a slot with no pending request");
         if call.refusal.is_none() {
-            self.silent.insert(call.server, call.group);
+            self.silent.insert(call.server, call.route.group);
         }
-        let leader = self
-            .leaders
-            .get_mut(&call.group)
-            .expect("the session should have a leader guess for every group with a pending request");
-        if *leader == call.server {
-            let servers = self.transport.servers(call.group);
-            *leader = *servers.iter().find(|server| **server > call.server).unwrap_or(&servers[0]);
+        let presumed = self
+            .presumed
+            .get_mut(&call.route)
+            .expect("the session should presume a server for every route with a pending request");
+        if *presumed == call.server {
+            let servers = self.transport.servers(call.route.group);
+            *presumed = *servers.iter().find(|server| **server > call.server).unwrap_or(&servers[0]);
         }
     }
 
     fn end<A>(&mut self, slot: usize, answer: Option<A>) -> FinishedRequest<Q, A> {
-        let PendingRequest { seq, group, ask, .. } =
+        let PendingRequest { seq, route, ask, .. } =
             self.calls[slot].take().expect("Session::end was called for a slot with no pending request");
         self.transport.cancel_timer(retry_timer(slot));
         self.transport.cancel_timer(timeout_timer(slot));
-        self.transport.request_ended(group, &ask);
+        self.transport.request_ended(route.group, &ask);
         FinishedRequest { seq, ask, answer }
     }
 }
