@@ -91,6 +91,10 @@ impl<Q: ServiceRequest> Transport<Q> for SimTransport {
         self.env.cancel_timer(timer);
     }
 
+    fn is_read_at_follower(&self, op: &Q) -> bool {
+        self.env.reads_at_followers() && !op.is_write()
+    }
+
     fn request_started(&self, group: GroupId, op: &Q) {
         self.records.borrow_mut().request_started(group, op.is_write());
     }

@@ -27,7 +27,7 @@ use timeline::Sentence;
 
 use self::factory::{ServerFactory, WatchFactory, Watches};
 use self::tail::QuietTail;
-use crate::client_env::ClientEnv;
+use crate::client_env;
 use crate::clients::AnyClient;
 use crate::engine::{self, ServerEngine};
 use crate::minority::RequestsToMinority;
@@ -132,7 +132,7 @@ impl<R: Replica> System for ProtocolCluster<R> {
         for node in (1..=self.spec.world.nodes).map(NodeId) {
             self.start_server(node);
         }
-        let env = |client| Rc::new(self.world.env(client)) as Rc<dyn ClientEnv>;
+        let env = |client| client_env::of_protocol::<R>(self.world.env(client));
         self.clients =
             AnyClient::start_all(&self.spec, &env, self.retries_are_safe, self.store.as_ref(), &self.records);
         self.sql.iter_mut().for_each(|sql| sql.start_clients(&self.world));
