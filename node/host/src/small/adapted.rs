@@ -44,8 +44,8 @@ impl<P: Protocol> Adapted<P> {
         }
         std::mem::swap(&mut self.out.fx, fx);
         event(&mut self.protocol.0, &mut self.out);
-        // Only a leader sends snapshots and serves reads. If this node is not the leader, cancel its snapshot transfers
-        // and reject its pending reads.
+        // Only a leader sends snapshots, and has reads that wait for a quorum or an entry. If this node is not the
+        // leader, cancel its snapshot transfers and reject those reads.
         if !self.leads() {
             self.out.forget_transfers();
             let reason = Rejection::NotLeader { leader: self.protocol.0.leader() };
@@ -82,6 +82,7 @@ impl<P: Protocol> Replica for Adapted<P> {
     const NAME: &'static str = P::NAME;
     const CHANNEL: Channel = P::CHANNEL;
     const FAILURES: FailureModel = P::FAILURES;
+    const READS_AT_FOLLOWERS: bool = P::READS_AT_FOLLOWERS;
     type Options = P::Options;
     type Message = Message<Text<P::Message>>;
     type Timer = Timer<P::Timer>;
@@ -209,9 +210,12 @@ impl<P: Protocol> Replica for Adapted<P> {
 
     fn read(&mut self, request: RequestId, fx: &mut Effects<Self>) {
         match self.refusal() {
-            Some(reason) => fx.push(Effect::Reject { request, reason }),
-            None => self.handle_event(fx, |protocol, out| protocol.read(request, out)),
+            // The protocol itself decides which node serves the read.
+            Some(Rejection::NotLeader { .. }) if P::READS_AT_FOLLOWERS => {}
+            Some(reason) => return fx.push(Effect::Reject { request, reason }),
+            None => {}
         }
+        self.handle_event(fx, |protocol, out| protocol.read(request, out));
     }
 
     fn control(&mut self, request: RequestId, control: Control, fx: &mut Effects<Self>) {

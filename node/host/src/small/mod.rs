@@ -10,8 +10,8 @@
 //! - **The log.** [`Out::log`] holds the entries. The adapter persists, recovers and compacts them.
 //! - **Snapshots.** The protocol asks to send a snapshot to a peer. It is notified when one arrives at that peer, or at
 //!   its own node.
-//! - **Requests.** The protocol receives requests only while it leads. Reads go through the log unless it implements a
-//!   faster way.
+//! - **Requests.** The protocol receives writes only while it leads, and reads too unless it sets
+//!   [`Protocol::READS_AT_FOLLOWERS`]. Reads go through the log unless it implements a faster way.
 //!
 //! `seedbed new NAME --protocol` writes a complete example.
 //!
@@ -58,6 +58,9 @@ pub trait Protocol: Clone + Debug + Send + Sync + Sized + 'static {
     const CHANNEL: Channel = Channel::Datagram;
     /// The failures that it tolerates.
     const FAILURES: FailureModel = FailureModel::MINORITY;
+    /// Whether [`Protocol::read`] is called in every role, so that a chain can read at its tail. Clients then remember
+    /// one node for reads and another for writes.
+    const READS_AT_FOLLOWERS: bool = false;
     /// Its options, which are part of a scenario. `()` if there are none.
     type Options: ProtocolOptions;
     /// The messages between its members.
@@ -91,9 +94,16 @@ pub trait Protocol: Clone + Debug + Send + Sync + Sized + 'static {
     fn broken(&self) -> Option<&'static str> {
         None
     }
-    /// On the leader, handles a read. Complete it with [`Out::serve_read`] or [`Out::refuse`]. By default the read goes
-    /// through the log, which is correct for any protocol but costs a write. [`Out::confirm_read`] needs no write.
+    /// Handles a read. Complete it with [`Out::serve_read`] or [`Out::refuse`]. By default the read goes through the
+    /// leader's log, which is correct for any protocol but costs a write. [`Out::confirm_read`] needs no write.
+    ///
+    /// Only the leader receives reads, unless [`Protocol::READS_AT_FOLLOWERS`] is set. To send the client to the node
+    /// that serves them, name that node in [`Rejection::NotLeader`].
     fn read(&mut self, request: RequestId, out: &mut Out<Self>) {
+        if self.role() != Role::Leader {
+            // Only a leader may propose.
+            return out.refuse(request, Rejection::NotLeader { leader: self.leader() });
+        }
         match self.propose(Payload::Noop, out) {
             Ok(mark) => out.serve_read_behind(request, mark),
             Err(reason) => out.refuse(request, reason),

@@ -127,14 +127,14 @@ impl<P: Protocol> Out<P> {
         self.fx.disconnect(peer);
     }
 
-    /// Serves a read once the service has applied index `at`. The protocol must ensure that this node still led when
-    /// the read arrived.
+    /// Serves a read once the service has applied index `at`. The protocol must ensure that `at` covers every
+    /// operation that was answered before the read arrived.
     pub fn serve_read(&mut self, request: RequestId, at: Index) {
         self.fx.push(Effect::ReadAt { request, index: at });
     }
 
-    /// Serves a read once the entry at `mark` is committed. Refuses it if that entry is replaced or this node stops
-    /// leading.
+    /// Serves a read once the entry at `mark` is committed. Refuses it if that entry is replaced or this node does
+    /// not lead.
     pub fn serve_read_behind(&mut self, request: RequestId, mark: Mark) {
         if let Some((_, displaced)) = self.adapter.readers.insert(mark.index, (mark, request)) {
             self.refuse(displaced, Rejection::NotLeader { leader: None });

@@ -386,3 +386,12 @@ fn read_waits_until_a_quorum_confirms_the_leader() {
     backup.on_message(PRIMARY, Message::Confirm { epoch: EPOCH, round: 1 }, &mut fx);
     assert!(matches!(fx.list(), [Effect::Send { message: Message::Confirmed { round: 1, .. }, .. }]));
 }
+
+#[test]
+fn default_read_proposes_nothing_on_a_follower() {
+    let (mut backup, _) = started(BACKUP, Vec::new());
+    // The adapter makes this call if the protocol sets `READS_AT_FOLLOWERS`.
+    backup.protocol().clone().read(RequestId(1), &mut backup.out);
+    let reason = Rejection::NotLeader { leader: None };
+    assert_eq!(backup.out.fx.list(), [Effect::Reject { request: RequestId(1), reason }]);
+}
