@@ -1,11 +1,12 @@
 //! Runs a testbed in a test, with many seeds on all cores. A failure is shrunk, saved and reported.
 
-use std::fmt::Write as _;
+use std::fmt::{Display, Write as _};
 use std::num::NonZero;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use contract::Bug;
 use testbed::batch::{Runner, Shared, Workers};
 use testbed::programs::Testbed;
 use testbed::registry::Protocol;
@@ -34,6 +35,8 @@ pub struct Trial {
     set: Vec<String>,
     /// Fields of the workload.
     workload: Vec<String>,
+    /// The name of the planted bug.
+    bug: Option<String>,
     shrink_for: Duration,
     is_strict: bool,
     allowed: Vec<PathBuf>,
@@ -49,6 +52,7 @@ impl Trial {
             seeds: 0..100,
             set: Vec::new(),
             workload: Vec::new(),
+            bug: None,
             shrink_for: Duration::from_secs(10),
             is_strict: false,
             allowed: Vec::new(),
@@ -146,6 +150,15 @@ impl Trial {
         self
     }
 
+    /// Switches on a planted bug in every run, as `--bug` does. Give a [`Bug`] or its name. A bug of your own must be
+    /// [declared](Bug::declare) before the test runs, for example in the function that returns the protocol.
+    ///
+    /// A seed that finds the bug fails the test. To require that, add `#[should_panic(expected = "fails")]`.
+    pub fn bug(mut self, bug: impl Display) -> Self {
+        self.bug = Some(bug.to_string());
+        self
+    }
+
     /// Limits the time spent shrinking a failure. Zero reports the failure as it was found.
     pub fn shrink_for(mut self, time: Duration) -> Self {
         self.shrink_for = time;
@@ -215,8 +228,9 @@ impl Trial {
 
     #[track_caller]
     fn run_seeds(&self, scenario: &Scenario) {
-        let tally = self.sweep(scenario);
-        self.require_evidence(scenario, &tally);
+        let bug = self.planted_bug(scenario);
+        let tally = self.sweep(scenario, bug);
+        self.require_evidence(scenario, bug, &tally);
         let asked = scenario.sometimes();
         let missed: Vec<_> = tally.missed(&asked).into_iter().map(|some| some.situation.as_str()).collect();
         assert!(
@@ -227,11 +241,24 @@ impl Trial {
         );
     }
 
+    /// Looks up the bug's name only now, because the test's function may have declared it.
+    #[track_caller]
+    fn planted_bug(&self, scenario: &Scenario) -> Option<Bug> {
+        let name = self.bug.as_ref()?;
+        let Ok(bug) = name.parse() else {
+            panic!("`{name}` is not a known bug; call `Bug::declare` before the test runs")
+        };
+        if let Some(why) = scenario.spared(bug) {
+            panic!("no run of this test can reach the bug: {why}");
+        }
+        Some(bug)
+    }
+
     /// Panics if the runs show nothing, although none has failed.
     #[track_caller]
-    fn require_evidence(&self, scenario: &Scenario, tally: &Tally) {
+    fn require_evidence(&self, scenario: &Scenario, bug: Option<Bug>, tally: &Tally) {
         let Some(seed) = self.seeds.clone().next().map(Seed) else { return };
-        let spec = scenario.spec(seed, None).expect("the sweep has planned this seed");
+        let spec = scenario.spec(seed, bug).expect("the sweep has planned this seed");
         let setup = registry::summary(&spec.system);
         // With properties or a command, the verdict names a better cause than the missing answers.
         let needs_answers = match setup.filter(|setup| setup.has_properties || setup.command.is_some()) {
@@ -264,11 +291,12 @@ impl Trial {
 
     /// Runs all seeds, and panics for the first that fails. That seed does not depend on the number of threads.
     #[track_caller]
-    fn sweep(&self, scenario: &Scenario) -> Tally {
+    fn sweep(&self, scenario: &Scenario, bug: Option<Bug>) -> Tally {
         if self.seeds.is_empty() {
             return Tally::default();
         }
-        let work = Work::new(vec![scenario.clone()], Seeds::range(self.seeds.start, self.seeds.end));
+        let mut work = Work::new(vec![scenario.clone()], Seeds::range(self.seeds.start, self.seeds.end));
+        work.bug = bug;
         let mut sweep = Sweep::new(&work);
         let failure = sweep.run_until_failure(&ThreadPerCorePool).unwrap_or_else(|error| panic!("{error}"));
         let Some(record) = failure else {
@@ -289,13 +317,19 @@ impl Trial {
             );
         }
         let violation = record.violation().expect("the report of a failed run should describe its violation");
-        panic!("{}", self.failure_message(scenario, seed, violation));
+        panic!("{}", self.failure_message(scenario, seed, bug, violation));
     }
 
     /// Shrinks and saves a failure, and returns the test's failure message.
-    fn failure_message(&self, scenario: &Scenario, seed: Seed, violation: &Violation) -> String {
+    fn failure_message(
+        &self,
+        scenario: &Scenario,
+        seed: Seed,
+        bug: Option<Bug>,
+        violation: &Violation,
+    ) -> String {
         let source = scenario.source().clone();
-        let spec = scenario.spec(seed, None).expect("rebuilding the run of the failed seed should succeed");
+        let spec = scenario.spec(seed, bug).expect("rebuilding the run of the failed seed should succeed");
         let shrunk = (!self.shrink_for.is_zero()).then(|| {
             let known = scenario.known_findings();
             shrink_on(
