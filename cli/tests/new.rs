@@ -27,6 +27,7 @@ fn crate_name_replaces_the_template_name() {
         );
         assert!(manifest.contains("required-features = [\"cli\"]"), "{manifest}");
         assert_eq!(manifest.contains("features = [\"built-in\"]"), kind == "--protocol", "{manifest}");
+        assert_eq!(manifest.contains("\nserde = "), kind == "--protocol", "{manifest}");
         assert!(dir.read(&format!("{name}/scenario.toml")).contains(&name));
         for file in ["README.md", "scenario.toml", "src/lib.rs", "src/main.rs"] {
             let text = dir.read(&format!("{name}/{file}"));

@@ -111,6 +111,7 @@ fn build(tree: &Path, folder: &Path) -> io::Result<PathBuf> {
         [dependencies]
         seedbed = { path = seedbed, features = ["cli"] }
         seedbed-cli = { path = cli }
+        serde = { version = "1", features = ["derive"] }
     };
     fs::create_dir_all(folder)?;
     fs::write(folder.join("Cargo.toml"), manifest.to_string())?;

@@ -17,6 +17,10 @@ pub(super) struct Template {
     name: &'static str,
     /// The features of `seedbed` that the template's test needs.
     features: &'static [&'static str],
+    /// The manifest's lines for dependencies other than `seedbed`.
+    dependencies: &'static str,
+    /// The manifest's lines for `[profile.dev]`, after the common ones.
+    profile: &'static str,
     files: &'static [(&'static str, &'static str)],
 }
 
@@ -38,13 +42,19 @@ macro_rules! template {
         Template {
             name: $name,
             features: $features,
+            dependencies: "",
+            profile: "",
             files: &[$(($file, include_str!(concat!("../../../templates/", $name, "/", $file)))),*],
         }
     };
 }
 
 static PROGRAM: Template = template!("one-value", &[], "src/service.rs");
-static PROTOCOL: Template = template!("short-raft", &["built-in"], "src/raft.rs");
+static PROTOCOL: Template = Template {
+    dependencies: "serde = { version = \"1\", features = [\"derive\"] }\n",
+    profile: PROTOCOL_PROFILE,
+    ..template!("short-raft", &["built-in"], "src/raft.rs")
+};
 static WORKLOAD: Template = template!("ticket-office", &[], "src/model.rs", "src/office.rs");
 
 /// Names that Cargo rejects for a binary, and `seedbed` itself. Keywords: Rust Reference, "Keywords".
@@ -99,7 +109,7 @@ pub(super) fn run(template: &Template, args: &NewArgs, term: &Terminal) -> Resul
         })?,
     };
     let workspace = workspace(folder);
-    let manifest = manifest(name, &source, template.features, workspace.is_none());
+    let manifest = manifest(name, &source, template, workspace.is_none());
     let own = [("Cargo.toml", manifest), (".gitignore", "/target\n/runs\n".to_owned())];
     let copied = template.files.iter().map(|(file, text)| (*file, template.rename(text, name)));
     create(folder)?;
@@ -113,7 +123,7 @@ pub(super) fn run(template: &Template, args: &NewArgs, term: &Terminal) -> Resul
     if let Some(workspace) = workspace {
         message += &format!("add it to `members` of the enclosing workspace: {}\n", workspace.display());
         message += "Cargo reads profiles only there. Without this one, tests are many times slower:\n";
-        message += &profile();
+        message += &profile(template);
     }
     term.write(OutputStream::Stdout, &message);
     Ok(Exit::Holds)
@@ -215,7 +225,8 @@ fn workspace(folder: &Path) -> Option<PathBuf> {
     })
 }
 
-fn manifest(name: &str, source: &str, features: &[&str], is_root: bool) -> String {
+fn manifest(name: &str, source: &str, template: &Template, is_root: bool) -> String {
+    let Template { features, dependencies, .. } = template;
     let features = if features.is_empty() { String::new() } else { format!(", features = {features:?}") };
     let mut text = format!(
         r#"[package]
@@ -238,25 +249,35 @@ cli = ["seedbed/cli"]
 
 [dependencies]
 seedbed = {{ {source}, default-features = false{features} }}
-"#
+{dependencies}"#
     );
     // Cargo reads profiles only in the workspace root.
     if is_root {
-        text += &profile();
+        text += &profile(template);
     }
     text
 }
 
-fn profile() -> String {
-    PROFILE.to_owned() + &HOT_PACKAGES.map(|name| format!("{name}.opt-level = 1\n")).concat()
+fn profile(template: &Template) -> String {
+    let hot = HOT_PACKAGES.map(|name| format!("{name}.opt-level = 1\n")).concat();
+    [PROFILE, template.profile, PACKAGE_PROFILES, &hot].concat()
 }
 
-/// Ends with the header of the table that lists [`HOT_PACKAGES`].
 const PROFILE: &str = r#"
 # Simulations are many times slower without optimisation.
 [profile.dev]
 opt-level = 1
+"#;
 
+/// The cluster is generic over the protocol, so the user's crate compiles it again whenever a protocol's type changes.
+const PROTOCOL_PROFILE: &str = r#"# These two make an edit compile three times as fast. A debugger needs `debug = true`.
+# With `opt-level = 0` above, an edit compiles faster still, but runs take twice as long.
+lto = "off"
+debug = false
+"#;
+
+/// Ends with the header of the table that lists [`HOT_PACKAGES`].
+const PACKAGE_PROFILES: &str = r#"
 # These settings give dependencies the shortest first build.
 [profile.dev.package."*"]
 opt-level = 0

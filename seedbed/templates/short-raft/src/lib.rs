@@ -1,4 +1,4 @@
-//! The registry entry and the test for the protocol in `raft.rs`.
+//! The registry entry and the tests for the protocol in `raft.rs`.
 
 mod raft;
 
@@ -17,10 +17,19 @@ pub fn protocol() -> Protocol {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[seedbed::test(nodes = 3, seeds = 0..50)]
     fn replicated_store_is_linearizable() -> Protocol {
+        protocol()
+    }
+
+    /// The same runs with a bug switched on. One of them must fail.
+    #[seedbed::test(nodes = 3, seeds = 0..50, bug = "leader-commits-alone", shrink_for = Duration::ZERO)]
+    #[should_panic(expected = "fails")]
+    fn planted_bug_is_found() -> Protocol {
         protocol()
     }
 }

@@ -5,7 +5,8 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use seedbed::contract::{Bug, Cluster, Entry, Epoch, Index, Mark, NodeId, Payload, Rejection, Role};
-use seedbed::host::small::{Out, Protocol};
+use seedbed::host::small::{Out, Protocol, serialized_size};
+use serde::Serialize;
 
 /// A planted bug of this crate. `--bug leader-commits-alone` turns it on.
 pub(crate) static LEADER_COMMITS_ALONE: LazyLock<Bug> = LazyLock::new(|| {
@@ -26,10 +27,10 @@ pub(crate) struct Raft {
 }
 
 /// A message with its sender's term.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Message(Epoch, Body);
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize)]
 enum Body {
     VoteForMe { last: Mark },
     Voted,
@@ -133,6 +134,10 @@ impl Protocol for Raft {
 
     fn leader(&self) -> Option<NodeId> {
         self.leader
+    }
+
+    fn wire_size(message: &Message) -> usize {
+        serialized_size(message)
     }
 }
 
