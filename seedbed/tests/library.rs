@@ -3,6 +3,7 @@
 //! All tests share one process, and so one registry. Each test must register its programs under names of its own.
 
 mod blocking;
+mod chain;
 mod commands;
 mod conformance;
 mod examples;
@@ -12,6 +13,7 @@ mod leaks;
 mod logs;
 mod on_tokio;
 mod one_value;
+mod own_protocols;
 mod points;
 mod programs;
 mod properties;
