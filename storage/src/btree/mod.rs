@@ -151,6 +151,13 @@ impl Default for BTreeOptions {
     }
 }
 
+impl BTreeOptions {
+    /// The most bytes of key and value that a leaf holds itself. A larger pair takes at least one more whole page.
+    pub fn inline_bytes_max(&self) -> usize {
+        cell::max_local(self.page_bytes)
+    }
+}
+
 impl TunableOptions for BTreeOptions {
     fn tuned(self, tuning: &Tuning) -> Self {
         /// A tuned write-ahead log holds at least this many pages, which is a few batches.

@@ -44,6 +44,19 @@ pub fn memory(engine: &EngineSpec) -> Option<(usize, usize)> {
     }
 }
 
+/// The smallest pair that takes an overflow page, if a pair of `pair_bytes` takes one. Only a B-tree has such pages.
+///
+/// Both sizes are bytes of key and value as the engine gets them. The key-value service adds one byte to a client's key.
+/// An overflow page is not shared, so space amplification jumps at this size.
+///
+/// # Panics
+/// If the engine is unknown.
+pub fn overflows_from(engine: &EngineSpec, pair_bytes: usize) -> Option<usize> {
+    let AnyOptions::BTree(options) = tuned(engine, Bugs(None)) else { return None };
+    let smallest = options.inline_bytes_max() + 1;
+    (pair_bytes >= smallest).then_some(smallest)
+}
+
 fn tuned(engine: &EngineSpec, bugs: Bugs) -> AnyOptions {
     let defaults = AnyOptions::named(&engine.name);
     let defaults = defaults.unwrap_or_else(|| panic!("the engine {} is not registered", engine.name));
