@@ -75,6 +75,16 @@ fn liveness_failure_shows_the_leader_term_and_cluster_members() {
 }
 
 #[test]
+fn hunt_command_shows_the_evidence_of_a_finding() {
+    let dir = TestDir::new("hunt-evidence");
+    let hunt = dir.line("hunt percolator/swarm --row raft-lsm --bug conflict-ignored --runs 50").exits(1).out;
+    let replay = dir.line(&format!("replay {}", dir.only_file("runs"))).exits(1).out;
+    let evidence = replay.split_once("\nevidence\n").expect("the replay should have evidence").1;
+    let first = evidence.lines().next().expect("the evidence should have a line");
+    assert!(hunt.contains(first), "{hunt}");
+}
+
+#[test]
 fn explain_output_fits_the_terminal_and_does_not_depend_on_thread_count() {
     let dir = TestDir::new("explain");
     let explain = |jobs| {

@@ -275,8 +275,12 @@ impl HuntResults {
             return Ok(());
         }
         let (spec, mut kept) = (hunt.spec(number)?, SavedReplays::default());
-        self.difference = difference(spec.clone(), trial);
+        let repeat = repeat(spec.clone(), trial);
+        self.difference = repeat.difference;
         if let Some(violation) = violation {
+            // To save time, a trial does not trace the keys or the message behind its violation. The repeat does.
+            let explained = repeat.violation.filter(|it| it.signature == violation.signature);
+            let violation = explained.unwrap_or(violation);
             let (scenario, seed, branches) = (spec.scenario.clone(), spec.seed, spec.branches().count());
             let has_commands = spec.system.commands.is_some();
             let record = |spec| Some(replay(hunt.scenario().source().clone(), spec, trial));
@@ -296,14 +300,26 @@ impl HuntResults {
     }
 }
 
-/// Repeats a trial, and returns where it differs. A run that ends after a signal proves nothing.
-fn difference(spec: RunSpec, trial: &Trial) -> Option<Difference> {
+/// The result of a trial's second run.
+#[derive(Default)]
+struct Repeat {
+    violation: Option<Violation>,
+    difference: Option<Difference>,
+}
+
+/// Repeats a trial. A run that ends after a signal proves nothing.
+fn repeat(spec: RunSpec, trial: &Trial) -> Repeat {
     let digest = trial.digest;
-    interrupt::wait_for(move || {
+    let repeat = interrupt::wait_for(move || {
         let run =
             testbed::run_spec_within(&spec, RunContext::default(), &mut interrupt::cancellation).ok()?;
-        (run.report.digest != digest && !interrupt::is_requested()).then(|| Difference::of_spec(&spec))
-    })?
+        if run.report.digest == digest {
+            return Some(Repeat { violation: run.ending.violation().cloned(), difference: None });
+        }
+        let difference = (!interrupt::is_requested()).then(|| Difference::of_spec(&spec));
+        Some(Repeat { violation: None, difference })
+    });
+    repeat.flatten().unwrap_or_default()
 }
 
 /// No seed repeats a trial with branches. So even an interrupted hunt needs a replay.

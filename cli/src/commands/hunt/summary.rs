@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testbed::Digest;
 use testbed::hunt::Hunt;
-use testbed::report::Finding;
+use testbed::report::{Explanation, Finding, Violation};
 use testbed::sweep::{self, End};
 
 use super::{BadTrial, HuntArgs, HuntFinding, HuntResults};
@@ -18,6 +18,9 @@ use crate::show::bug_not_reached;
 use crate::term::{Style, Terminal};
 use crate::text::{count, counted, one_line, span};
 use crate::wrap::wrapped;
+
+/// How many lines of evidence a finding shows.
+const EVIDENCE_MAX: usize = 20;
 
 pub(super) fn show(
     args: &HuntArgs,
@@ -91,9 +94,7 @@ pub(super) fn show(
         let of = of(scenario);
         let what = one_line(&format!("{}{of} in run {}", violation.signature, count(*run)));
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
-        let summary = sweep::summary(violation);
-        let told = [&summary.message].into_iter().chain(&summary.evidence);
-        lines.extend(told.map(|line| wrapped("    ", &one_line(line))));
+        lines.extend(explanation(violation));
         lines.extend(kept.first().map(|path| format!("    replay: {}", replay_line(path, *has_commands))));
         lines.extend(kept.lost.iter().map(|lost| {
             format!(
@@ -122,6 +123,20 @@ pub(super) fn show(
         _ if hunts.iter().any(|hunt| hunt.properties().missed().next().is_some()) => Exit::Inconclusive,
         _ => Exit::Holds,
     }
+}
+
+/// The message of a violation, and the first lines of its evidence.
+fn explanation(violation: &Violation) -> Vec<String> {
+    // A sweep shows all output of a stopped command, and so does a hunt.
+    let lines_max = sweep::summary(violation).evidence.len().max(EVIDENCE_MAX);
+    let Explanation { message, evidence, .. } = violation.account().summary(lines_max);
+    let mut lines =
+        Vec::from_iter([&message].into_iter().chain(&evidence).map(|it| wrapped("    ", &one_line(it))));
+    let more = violation.account().for_people().evidence.len() - evidence.len();
+    if more > 0 {
+        lines.push(format!("    … and {} more; --json has all of them", counted(more as u64, "line")));
+    }
+    lines
 }
 
 fn properties_document(hunt: &Hunt<'_>) -> Option<Value> {
