@@ -82,10 +82,12 @@ impl HistoryCheck {
     /// Consumes the newly recorded events. Returns a finding if they show a violation.
     #[inline]
     pub(crate) fn check_new_events(&mut self, records: &mut Records) -> Option<Violation> {
+        if records.violation.is_some() {
+            return records.violation.take();
+        }
         match self {
             Self::Streaming(judge) => judge.check_new_events(records),
-            Self::Whole(_) | Self::Weak(..) | Self::Model(..) => None,
-            Self::Transactions(_) => records.violation.take(),
+            Self::Whole(_) | Self::Weak(..) | Self::Model(..) | Self::Transactions(_) => None,
         }
     }
 
