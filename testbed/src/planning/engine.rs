@@ -32,6 +32,7 @@ impl Scenario {
         engine.flush_every = count("engine.flush-every", &given.flush_every);
         engine.compresses = choices.make("engine.compression", &given.compression).text == "lz4";
         engine.filter_bits = count("engine.filter-bits", &given.filter_bits);
+        engine.is_stressed = given.stress;
         engine
     }
 }

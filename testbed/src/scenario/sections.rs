@@ -184,6 +184,8 @@ section! {
         "compression" compression: RandomizableField<ValidatedName<Compressions>> = "none",
         /// Bits per key in an LSM tree's Bloom filters, at most 43. With 0 it has none. The default is 10.
         "filter-bits" filter_bits: Option<WithSpan<RandomizableField<u32>>>,
+        /// Whether each write adds random batches, scans, snapshots and checkpoints, which a model checks.
+        "stress" stress: bool = "false",
     }
 
     /// A transactional store over several replica groups. Each shard is a replica group.

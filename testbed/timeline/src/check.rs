@@ -82,6 +82,7 @@ const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
     ("unique", FindingKind::Safety, None),
     ("index", FindingKind::Safety, None),
     ("statement", FindingKind::Safety, None),
+    ("schema-change", FindingKind::Safety, None),
     ("stored-transactions", FindingKind::Safety, None),
     ("stored-tables", FindingKind::Safety, None),
     // Invariants of replicas.
@@ -95,6 +96,7 @@ const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
     ("protocol-laws", FindingKind::ForbiddenInput, Some("A node received input that its protocol forbids")),
     ("states-equal", FindingKind::Safety, Some("Replicas have different states")),
     ("stability", FindingKind::Safety, Some("Leadership is not stable")),
+    ("engine", FindingKind::Safety, Some("An engine returned wrong data")),
     ("placement", FindingKind::Safety, None),
     ("acknowledged-durable", FindingKind::Safety, None),
     ("committed-on-quorum", FindingKind::Safety, None),

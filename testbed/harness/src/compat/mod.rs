@@ -335,6 +335,7 @@ impl<'a> EnginePlan<'a> {
             compresses: false,
             filter_bits: None,
             lists_files: false,
+            is_stressed: false,
         }
     }
 }

@@ -41,6 +41,9 @@ pub struct EngineSpec {
     /// scenarios with the fault `lost-file` do it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lists_files: bool,
+    /// Whether each write of a server brings further work for its engine, whose results a model checks.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_stressed: bool,
 }
 
 impl EngineSpec {
@@ -67,6 +70,7 @@ impl EngineSpec {
             compresses: false,
             filter_bits: None,
             lists_files: false,
+            is_stressed: false,
         }
     }
 
