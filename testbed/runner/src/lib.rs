@@ -16,6 +16,7 @@ mod segment;
 mod service;
 #[cfg_attr(not(feature = "sql"), path = "sql/unavailable.rs")]
 mod sql;
+mod stress;
 mod transaction;
 mod transport;
 

@@ -12,8 +12,9 @@ use sim::World;
 use storage::journal::JournalOptions;
 
 use super::{Env, PacketOf, Server};
-use crate::engine::{AnyOptions, ServerEngine, ServerFs};
+use crate::engine::ServerFs;
 use crate::service::{AnyService, first_layout};
+use crate::stress::{StressOptions, StressedEngine};
 
 /// The size of one segment of a node's journal, unless the spec sets it.
 const SEGMENT_BYTES: usize = 256 * 1024;
@@ -63,7 +64,7 @@ impl<R: Replica> Watches<R> {
 pub(super) struct ServerFactory<R: Replica> {
     pub(super) spec: Rc<RunSpec>,
     pub(super) options: R::Options,
-    pub(super) engine: AnyOptions,
+    pub(super) engine: StressOptions,
     pub(super) world: World<PacketOf<R>>,
     pub(super) watches: Rc<Watches<R>>,
 }
@@ -72,7 +73,7 @@ pub(super) struct ServerFactory<R: Replica> {
 struct ServerParts<R: Replica> {
     spec: Rc<RunSpec>,
     options: R::Options,
-    engine: AnyOptions,
+    engine: StressOptions,
     watches: Rc<Watches<R>>,
     node: NodeId,
     env: Env<R>,
@@ -90,7 +91,7 @@ impl<R: Replica> ServerFactory<R> {
         let parts = ServerParts {
             spec: Rc::clone(spec),
             options,
-            engine: self.engine,
+            engine: self.engine.of(node),
             watches,
             node,
             env: env.clone(),
@@ -113,7 +114,7 @@ impl<R: Replica> ServerParts<R> {
         JournalOptions { segment_bytes, bugs: self.spec.bugs }
     }
 
-    fn setup(&self, assignment: &Assignment) -> (Setup<R, ServerEngine, Env<R>>, AnyService) {
+    fn setup(&self, assignment: &Assignment) -> (Setup<R, StressedEngine, Env<R>>, AnyService) {
         let Assignment { group, replica: me, founders, .. } = assignment.clone();
         let watch = self.watches.of(group);
         watch.restarts(self.node);
@@ -121,7 +122,7 @@ impl<R: Replica> ServerParts<R> {
             cluster: Cluster { group, me, founders, options: self.options.clone(), bugs: self.spec.bugs },
             env: self.env.clone(),
             fs: self.fs.clone(),
-            engine: self.engine,
+            engine: self.engine.clone(),
             options: HostOptions {
                 journal: self.journal(),
                 flush_every: self.spec.engine.flush_every.unwrap_or(FLUSH_EVERY) as u64,
@@ -134,8 +135,8 @@ impl<R: Replica> ServerParts<R> {
     }
 }
 
-impl<R: Replica> ReplicaFactory<R, AnyService, ServerEngine, Env<R>> for ServerParts<R> {
-    fn replica(&self, assignment: &Assignment) -> (Setup<R, ServerEngine, Env<R>>, AnyService) {
+impl<R: Replica> ReplicaFactory<R, AnyService, StressedEngine, Env<R>> for ServerParts<R> {
+    fn replica(&self, assignment: &Assignment) -> (Setup<R, StressedEngine, Env<R>>, AnyService) {
         assert_eq!(server_of(assignment.replica), self.node, "a roster names another server's replica");
         self.watches.of(assignment.group).assigned(assignment);
         self.setup(assignment)

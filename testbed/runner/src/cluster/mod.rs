@@ -29,11 +29,12 @@ use self::factory::{ServerFactory, WatchFactory, Watches};
 use self::tail::QuietTail;
 use crate::client_env;
 use crate::clients::AnyClient;
-use crate::engine::{self, ServerEngine};
+use crate::engine;
 use crate::minority::RequestsToMinority;
 use crate::notes;
 use crate::service::AnyService;
 use crate::sql::SqlTier;
+use crate::stress::{StressOptions, StressedEngine};
 use crate::transaction::StoreMetadata;
 use crate::transaction::monitor::StoreMonitor;
 use crate::transaction::operator::maintenance_tasks;
@@ -41,7 +42,7 @@ use crate::transaction::operator::maintenance_tasks;
 /// A packet between a protocol's servers and clients.
 type PacketOf<R> = node::PacketOf<R, AnyService>;
 type Env<R> = SimEnv<PacketOf<R>>;
-type Server<R> = node::Server<R, AnyService, ServerEngine, Env<R>>;
+type Server<R> = node::Server<R, AnyService, StressedEngine, Env<R>>;
 
 /// The servers and clients of a run.
 struct ProtocolCluster<R: Replica> {
@@ -433,7 +434,7 @@ fn run_once<R: Replica>(
         factory: Rc::new(ServerFactory {
             spec: Rc::clone(&harness.spec),
             options: protocol,
-            engine: engine::options(spec),
+            engine: StressOptions::new(spec, &harness.records),
             world: harness.world.clone(),
             watches: Rc::clone(&watches),
         }),
