@@ -37,5 +37,5 @@ jobs:
       - run: cargo install --locked --path cli
       - uses: ./.github/actions/sweep
         with:
-          scenarios: scenarios/raft/swarm.toml scenarios/percolator/swarm.toml scenarios/sql/swarm.toml
+          scenarios: scenarios/raft/swarm.toml scenarios/percolator/swarm.toml scenarios/sql/swarm.toml scenarios/engines/swarm.toml
           seeds: 200@${{ github.run_id }}

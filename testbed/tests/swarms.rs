@@ -10,10 +10,11 @@ use contract::{ProtocolOptions, Replica};
 use protocols::{Abd, MultiPaxos, Paxos, Raft, Vr, Zab};
 use seedbed_testbed::plan::{EnginePlan, Kind, Measure, PlannedFault, Target, Targets, Trigger};
 use seedbed_testbed::scenario::Scenario;
+use seedbed_testbed::spec::EngineSpec;
 use seedbed_testbed::{Bug, RunContext, RunOptions, RunSpec, Seed, Verdict, run, run_spec};
 use serde_json::{Value, json};
 
-use crate::specs::spec_of;
+use crate::specs::{spec_of, verdict};
 
 pub(crate) fn swarm(protocol: &str, set: &[&str]) -> Scenario {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../scenarios/{protocol}/swarm.toml"));
@@ -191,6 +192,28 @@ fn diverged_replica_states_and_unstable_leadership_are_reported() {
     ] {
         assert_eq!(first_signature(&scenario, bug).as_deref(), Some(signature), "{bug}");
     }
+}
+
+#[test]
+fn engines_swarm_finds_bugs_by_its_model() {
+    for (engine, bug, signature) in [
+        ("lsm", Bug::TombstoneDroppedEarly, "engine/read"),
+        ("btree", Bug::SnapshotPageLost, "engine/snapshot"),
+    ] {
+        let scenario = swarm("engines", &[&format!("cluster.engine={engine}"), "cluster.nodes=1"]);
+        let run =
+            |seed, bug| verdict(&scenario.spec(Seed(seed), bug).expect("the scenario should yield a spec"));
+        let shows =
+            |seed: &u64| matches!(run(*seed, Some(bug)), Verdict::Violation(it) if it.signature == signature);
+        let seed = (0..60).find(shows).unwrap_or_else(|| panic!("no seed shows {bug} by {signature}"));
+        assert_eq!(run(seed, None), Verdict::Ok, "{bug}, seed {seed}");
+    }
+}
+
+#[test]
+fn only_a_btree_has_overflow_pages() {
+    let from = |name, pair_bytes| runner::engine::overflows_from(&EngineSpec::new(name, 1 << 16), pair_bytes);
+    assert_eq!([from("btree", 1001), from("btree", 1002), from("lsm", 1002)], [None, Some(1002), None]);
 }
 
 #[test]

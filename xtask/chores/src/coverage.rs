@@ -14,13 +14,14 @@ use crate::release;
 /// The protocol of `seedbed new --protocol`. Only its swarm runs `host::small`.
 const TEMPLATE: &str = "seedbed/templates/short-raft";
 /// Each swarm, with its number of seeds for each row. Runs with transactions cost most.
-const SWARMS: [(&str, u64); 9] = [
+const SWARMS: [(&str, u64); 10] = [
     ("scenarios/raft/swarm.toml", 200),
     ("scenarios/multi-paxos/swarm.toml", 200),
     ("scenarios/zab/swarm.toml", 200),
     ("scenarios/vr/swarm.toml", 200),
     ("scenarios/paxos/swarm.toml", 50),
     ("scenarios/abd/swarm.toml", 50),
+    ("scenarios/engines/swarm.toml", 200),
     ("scenarios/percolator/swarm.toml", 12),
     ("scenarios/sql/swarm.toml", 5),
     ("seedbed/templates/short-raft/scenario.toml", 50),

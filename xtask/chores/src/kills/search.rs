@@ -8,6 +8,7 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 use wait4::Wait4;
 
+const ENGINES_SWARM: &str = "engines/swarm";
 const SQL_SWARM: &str = "sql/swarm --row lists";
 
 /// A planted bug, and the general swarm that runs its code.
@@ -35,7 +36,11 @@ impl Target {
     pub(crate) fn all(program: &Path) -> io::Result<Vec<Self>> {
         let bugs = crate::process::output(Command::new(program).args(["list", "bugs"]))?;
         let has_sql = bugs.lines().filter_map(places).any(|(_, places)| places == "sql");
-        Ok(bugs.lines().filter_map(places).map(|(bug, places)| Self::new(bug, places, has_sql)).collect())
+        // An older version lacks that swarm.
+        let scenarios = crate::process::output(Command::new(program).args(["list", "scenarios"]))?;
+        let has_engines = scenarios.contains(ENGINES_SWARM);
+        let target = |(bug, places)| Self::new(bug, places, has_sql, has_engines);
+        Ok(bugs.lines().filter_map(places).map(target).collect())
     }
 
     /// Whether the bug's name contains one of the parts. No parts name every bug.
@@ -43,11 +48,12 @@ impl Target {
         parts.is_empty() || parts.iter().any(|part| self.bug.contains(part))
     }
 
-    fn new(bug: &str, places: &str, has_sql: bool) -> Self {
+    fn new(bug: &str, places: &str, has_sql: bool, has_engines: bool) -> Self {
         let swarm = match places {
             // The bug needs a deleted key, and `percolator/swarm` deletes none.
             _ if bug == "deletion-passed-over" && has_sql => SQL_SWARM,
             "multi-paxos" | "paxos, multi-paxos" => "multi-paxos/swarm",
+            "engines" | "lsm" | "btree" | "btree-rollback" | "log" if has_engines => ENGINES_SWARM,
             "zab" => "zab/swarm",
             "vr" => "vr/swarm",
             "abd" => "abd/swarm",
