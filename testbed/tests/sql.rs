@@ -55,6 +55,16 @@ fn foreign_keys_finds_an_orphan_with_and_without_the_audit() {
 }
 
 #[test]
+fn schema_changes_finds_a_stale_writer_without_the_audit() {
+    let workload = "[[workload]]\nkind = 'schema-changes'\nrate = 100.0\nkeys = 4";
+    let text = format!("{CLIENTS}transactions.isolation = 'snapshot'\n{workload}");
+    let run = |seed, bug| verdict(&spec_of(&text, seed, bug));
+    let shows = |seed: &u64| matches!(run(*seed, Some(Bug::StaleSchemaCommits)), Verdict::Violation(it) if it.check == "schema-change");
+    let seed = (0..30).find(shows).expect("a seed should show the bug");
+    assert_eq!(run(seed, None), Verdict::Ok, "seed {seed}");
+}
+
+#[test]
 fn quickstart_builds_indexes_while_regions_move() {
     let spec = spec("sql/quickstart.toml", None, 0, None);
     let (result, _) = record(&spec, Keep::default(), None);

@@ -103,6 +103,8 @@ workloads! {
         => Transactions { draw: Generator::nothing, recorded: None, form: Sql(Table::Things) };
     "foreign-keys" "SQL on parents and children with generated ids"
         => Transactions { draw: Generator::nothing, recorded: None, form: Sql(Table::Parents) };
+    "schema-changes" "SQL that adds columns, constraints and indexes beside writers"
+        => Transactions { draw: Generator::nothing, recorded: None, form: Sql(Table::Altered) };
     "echo" "Maelstrom: each request gets its payload back"
         => Calls(maelstrom(calls::stateless::echo, "echo"));
     "unique-ids" "Maelstrom: nodes generate ids that never repeat"

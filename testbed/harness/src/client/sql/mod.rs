@@ -233,13 +233,20 @@ impl SqlClient {
             self.query(connection, &self.begin, false).await?;
         }
         let mut model = TableModel::default();
+        let mut changes = Vec::new();
         for (number, step) in program.steps.iter().enumerate() {
+            if step.needs.is_some_and(|name| !changes.iter().any(|change| change == name)) {
+                continue;
+            }
             self.machine.sleep_until(due + step.offset).await;
             if let Meaning::Modelled(statement) = &step.meaning {
                 self.run_modelled(connection, &program.steps[..=number], statement, &mut model).await?;
                 continue;
             }
-            let rows = self.query(connection, &step.text, changes_schema).await?;
+            let rows = self.run_step(connection, step, changes_schema).await?;
+            if matches!(step.meaning, Meaning::ListsChanges) {
+                changes = rows.iter().map(|row| line(row)).collect();
+            }
             step.record(&rows, actions).map_err(|finding| SqlFailure::Violation(finding.into()))?;
             self.records.borrow_mut().index_builds += u64::from(matches!(step.meaning, Meaning::BuildsIndex));
         }
@@ -249,6 +256,22 @@ impl SqlClient {
             self.query(connection, "COMMIT", false).await?;
         }
         Ok(())
+    }
+
+    async fn run_step(
+        &self,
+        connection: &mut Connection,
+        step: &Step,
+        changes_schema: bool,
+    ) -> Result<Rows, SqlFailure> {
+        self.send(connection, &step.text).await.map_err(|error| match (&error, &step.meaning) {
+            (QueryError::Server { code, .. }, Meaning::Attempts { refusals })
+                if refusals.contains(&&**code) =>
+            {
+                SqlFailure::Aborted(error.to_string())
+            }
+            _ => SqlFailure::of(error, &step.text, changes_schema),
+        })
     }
 
     /// Runs the last of a transaction's steps so far, which is `statement`.

@@ -5,6 +5,7 @@ mod foreign_keys;
 mod hermitage;
 pub(crate) mod model;
 pub(crate) mod program;
+mod schema_changes;
 pub(crate) mod statements;
 
 use self::statements::Table;

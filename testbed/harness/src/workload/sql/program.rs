@@ -10,6 +10,7 @@ use checker::isolation::{lists, registers};
 
 use super::foreign_keys::check_census;
 use super::model::Statement;
+use super::schema_changes::check_twins;
 use crate::history::records::{Recorded, TransactionActions};
 use crate::report::Finding;
 use crate::workload::Operation;
@@ -53,6 +54,8 @@ pub(crate) struct Step {
     pub(crate) meaning: Meaning,
     /// The step begins no sooner than this after the program's arrival.
     pub(crate) offset: Duration,
+    /// The step runs only if an earlier one has [listed](Meaning::ListsChanges) this change.
+    pub(crate) needs: Option<&'static str>,
 }
 
 pub(crate) enum Meaning {
@@ -66,6 +69,16 @@ pub(crate) enum Meaning {
     ChangesFamily,
     /// Reads all parents and children.
     Census,
+    /// Changes rows or the schema. These SQLSTATEs only abort its transaction.
+    Attempts {
+        refusals: &'static [&'static str],
+    },
+    /// Reads the names of the schema changes that are in force.
+    ListsChanges,
+    /// Reads the same from an altered table and from its twin.
+    ComparesTwin,
+    /// Selects the rows that a constraint forbids.
+    FindsNothing,
     /// Appends to a list, or writes a register.
     Writes {
         key: u64,
@@ -108,7 +121,7 @@ impl Operation for Program {
     fn is_write(&self) -> bool {
         let changes = |step: &Step| match &step.meaning {
             Meaning::Modelled(statement) => statement.is_change(),
-            other => matches!(other, Meaning::ChangesFamily),
+            other => matches!(other, Meaning::ChangesFamily | Meaning::Attempts { .. }),
         };
         self.written_keys().next().is_some()
             || self.completion == Completion::Commit && self.steps.iter().any(changes)
@@ -144,7 +157,7 @@ pub(super) fn number(row: &Row, column: usize) -> Option<i64> {
 
 impl Step {
     pub(crate) fn new(text: String, meaning: Meaning) -> Self {
-        Self { text, meaning, offset: Duration::ZERO }
+        Self { text, meaning, offset: Duration::ZERO, needs: None }
     }
 
     fn record_write(&self, actions: &mut TransactionActions) {
@@ -163,6 +176,8 @@ impl Step {
             Meaning::Nothing
             | Meaning::BuildsIndex
             | Meaning::ChangesFamily
+            | Meaning::Attempts { .. }
+            | Meaning::ListsChanges
             | Meaning::Modelled(_)
             | Meaning::Writes { .. } => {
                 self.record_write(actions);
@@ -173,6 +188,12 @@ impl Step {
                 message: "a statement stored a unique value twice".to_owned(),
             }),
             Meaning::Census => check_census(&all),
+            Meaning::ComparesTwin => check_twins(&all),
+            Meaning::FindsNothing if all.is_empty() => Ok(()),
+            Meaning::FindsNothing => Err(Breach {
+                check: "schema-change",
+                message: "a row breaks a constraint that was added to its table".to_owned(),
+            }),
             Meaning::Reads(keys) => record_reads(keys, &all, actions),
             Meaning::ReadsDescending(keys) => record_reads(keys, &all, actions).and(check_descending(&all)),
             Meaning::SumsAccounts { keys, total } => {

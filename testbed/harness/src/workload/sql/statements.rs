@@ -14,6 +14,7 @@ use super::constraints::{self, StatementDraws};
 use super::foreign_keys;
 use super::hermitage::Role;
 use super::program::{Completion, Meaning, Program, Step};
+use super::schema_changes::{self, SchemaDraws};
 use crate::history::records::{Recorded, SharedRecords};
 use crate::history::written::WrittenKey;
 use crate::spec::RunSpec;
@@ -44,11 +45,14 @@ pub(crate) enum Table {
     Things,
     /// The first of the tables of the workload `foreign-keys`. None has a `v`.
     Parents,
+    /// The first of the tables of the workload `schema-changes`. The isolation checker sees none.
+    Altered,
 }
 
 impl Table {
     fn name(self) -> &'static str {
-        ["lists", "registers", "accounts", "items", "entries", "cases", "things", "parents"][self as usize]
+        ["lists", "registers", "accounts", "items", "entries", "cases", "things", "parents", "altered"]
+            [self as usize]
     }
 
     fn has_lists(self) -> bool {
@@ -61,7 +65,7 @@ impl Table {
 
     pub(super) fn program(self, steps: Vec<Step>, completion: Completion) -> Program {
         let recorded = if self.has_lists() { Recorded::Lists } else { Recorded::Registers };
-        let recorded = (!matches!(self, Self::Things | Self::Parents)).then_some(recorded);
+        let recorded = (!matches!(self, Self::Things | Self::Parents | Self::Altered)).then_some(recorded);
         Program { recorded, steps, completion, completion_offset: Duration::ZERO }
     }
 
@@ -105,6 +109,7 @@ enum Source {
     Hermitage(Role),
     Constraints,
     ForeignKeys,
+    SchemaChanges,
 }
 
 /// Generates one client's programs. No program depends on the outcome of an earlier one.
@@ -129,6 +134,7 @@ impl ProgramGenerator {
             Table::Cases => Source::Hermitage(Role::of(spec, me)),
             Table::Things => Source::Constraints,
             Table::Parents => Source::ForeignKeys,
+            Table::Altered => Source::SchemaChanges,
             _ => Source::Transactions(Box::new(TransactionGenerator::new(spec.seed, me, workload, store))),
         };
         let draws = Keys::new(spec.seed).stream(Purpose::new("statements"), u64::from(me.0));
@@ -142,7 +148,7 @@ impl ProgramGenerator {
 
     /// Whether the programs can be judged only if all their statements read one snapshot.
     pub(crate) fn needs_snapshot(&self) -> bool {
-        self.table == Table::Things
+        matches!(self.table, Table::Things | Table::Altered)
     }
 
     /// For each table, the statements that create it.
@@ -153,6 +159,7 @@ impl ProgramGenerator {
             Table::Accounts => "k bigint PRIMARY KEY, v bigint, balance bigint",
             Table::Things => constraints::COLUMN_DEFINITIONS,
             Table::Parents => return foreign_keys::SET_UP.map(str::to_owned).into(),
+            Table::Altered => return schema_changes::set_up(),
             Table::Entries => {
                 "id bigint PRIMARY KEY, k bigint NOT NULL UNIQUE, v bigint, u bigint UNIQUE, g bigint"
             }
@@ -179,6 +186,14 @@ impl ProgramGenerator {
             Source::ForeignKeys => {
                 let (steps, completion) = foreign_keys::program(&mut self.draws, self.keys);
                 return Some(self.table.program(steps, completion));
+            }
+            Source::SchemaChanges => {
+                let mut draws = SchemaDraws { draws: &mut self.draws, keys: self.keys };
+                let (steps, completion) = draws.program();
+                return Some(Program {
+                    completion_offset: draws.open_time(),
+                    ..self.table.program(steps, completion)
+                });
             }
             Source::Transactions(transactions) => transactions,
         };
