@@ -29,6 +29,7 @@ pub mod multi_paxos;
 pub mod mvcc;
 pub mod paxos;
 pub mod percolator;
+mod quorum;
 pub mod raft;
 pub mod solo;
 pub mod vr;

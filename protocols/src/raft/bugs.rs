@@ -8,9 +8,9 @@ use contract::{Bug, Bugs, Effects, Index, Mark, NodeId, Token};
 
 use super::message::Message;
 use super::progress::ReplicationMode;
-use super::quorum::quorum_value;
 use super::record::Record;
 use super::{Raft, RoleState};
+use crate::quorum::quorum_value;
 
 // Elections.
 

@@ -15,6 +15,7 @@ use contract::{Effect, Effects, Epoch, Mark, NodeId, Payload, Rejection, Request
 use super::message::Message;
 use super::progress::FollowerProgress;
 use super::{LeaderState, Raft, RoleState, Timer, bugs};
+use crate::quorum::contains_quorum;
 
 impl Raft {
     pub(super) fn on_election_timer(&mut self, fx: &mut Effects<Self>) {
@@ -184,7 +185,7 @@ impl Raft {
         // Ignore a pre-vote that arrives after the pre-election has ended.
         let RoleState::PreCandidate { votes } = &mut self.role else { return };
         votes.insert(from);
-        if self.log.membership().is_quorum(|voter| votes.contains(&voter)) {
+        if contains_quorum(self.log.membership(), votes) {
             // A quorum has granted pre-votes, so a real election can succeed.
             self.campaign(false, fx);
         }
@@ -229,7 +230,7 @@ impl Raft {
         // Ignore a vote that arrives after the election has been won or lost.
         let RoleState::Candidate { votes } = &mut self.role else { return };
         votes.insert(voter);
-        let elected = self.log.membership().is_quorum(|voter| votes.contains(&voter));
+        let elected = contains_quorum(self.log.membership(), votes);
         // Wait for the candidate's own vote even if the others form a quorum. That vote is counted only once the new
         // term is durable.
         if elected && votes.contains(&self.cluster.me) {

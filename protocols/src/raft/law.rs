@@ -61,15 +61,20 @@ impl Raft {
                 );
             }
         }
-        if let RoleState::Leader(leading) = &self.role {
+        if self.is_leader() {
             assert!(!self.is_installing(), "a leader must not be installing a snapshot");
-            // This check is too slow for release builds. The test profile turns on this crate's debug assertions.
-            if cfg!(debug_assertions) {
-                assert!(
-                    leading.peers.iter().map(|progress| progress.peer).eq(self.other_members()),
-                    "the leader's peer list must match the membership"
-                );
-            }
+        }
+    }
+
+    /// Asserts that a leader tracks exactly the other members. This visits every member, so only the events that send to
+    /// every member call it. One of those, a new entry, is the only way for a leader's membership to change.
+    pub(super) fn assert_peers_match_membership(&self) {
+        // This check is too slow for release builds. The test profile turns on this crate's debug assertions.
+        if cfg!(debug_assertions) {
+            assert!(
+                self.leading().peers.iter().map(|progress| progress.peer).eq(self.other_members()),
+                "the leader's peer list must match the membership"
+            );
         }
     }
 }

@@ -1,12 +1,13 @@
 //! A leader's volatile state, which is dropped when it steps down.
 
-use contract::{Index, NodeId, RequestId};
+use contract::{Index, Membership, NodeId, RequestId};
 
 use super::handover::LeaderTransfer;
 use super::lease::Lease;
 use super::progress::FollowerProgress;
 use super::read::ReadQueue;
 use super::reconfigure::MembershipChange;
+use crate::quorum::may_be_quorum;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct LeaderState {
@@ -42,12 +43,21 @@ impl LeaderState {
 
     /// A node's position in `peers`, or `None` if it is not a peer.
     pub(super) fn slot_of(&self, peer: NodeId) -> Option<usize> {
-        self.peers.iter().position(|progress| progress.peer == peer)
+        self.peers.binary_search_by_key(&peer, |progress| progress.peer).ok()
     }
 
     /// Another voter's progress.
     pub(super) fn peer(&self, voter: NodeId) -> &FollowerProgress {
         &self.peers[self.slot_of(voter).expect("the leader must track every other voter's progress")]
+    }
+
+    /// Whether the leader and the peers that satisfy `counts` are enough for a quorum. Not all of them need be voters.
+    pub(super) fn may_have_quorum(
+        &self,
+        membership: &Membership,
+        counts: impl Fn(&FollowerProgress) -> bool,
+    ) -> bool {
+        may_be_quorum(membership, 1 + self.peers.iter().filter(|peer| counts(peer)).count())
     }
 
     /// The requests that are still open.

@@ -14,8 +14,8 @@
 
 use contract::{Effect, Effects};
 
-use super::quorum::quorum_value;
 use super::{Raft, RoleState, Timer, bugs};
+use crate::quorum::quorum_value;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Lease {
@@ -43,9 +43,13 @@ impl Lease {
         self.rounds.contains(&LeaseRound::Held)
     }
 
-    /// Whether an answer could confirm a round.
-    pub(super) fn is_asked(&self) -> bool {
-        self.rounds.iter().any(|round| matches!(round, LeaseRound::Asked(_)))
+    /// The earliest round that an answer could confirm.
+    fn awaited_round(&self) -> Option<u64> {
+        match self.rounds {
+            [LeaseRound::Asked(one), LeaseRound::Asked(other)] => Some(one.min(other)),
+            [LeaseRound::Asked(round), _] | [_, LeaseRound::Asked(round)] => Some(round),
+            _ => None,
+        }
     }
 
     pub(super) fn give_up(&mut self, fx: &mut Effects<Raft>) {
@@ -113,16 +117,20 @@ impl Raft {
     /// Serves reads and renews the lease, for the rounds that a quorum has echoed.
     pub(super) fn confirm_rounds(&mut self, fx: &mut Effects<Self>) {
         let RoleState::Leader(leading) = &mut self.role else { return };
-        // No read or lease renewal is waiting for confirmation, so skip the quorum computation.
-        if !leading.reads.has_pending_round() && !leading.lease.is_asked() {
-            return;
-        }
+        let awaited = match (leading.reads.awaited_round(), leading.lease.awaited_round()) {
+            (Some(read), Some(lease)) => read.min(lease),
+            (Some(round), None) | (None, Some(round)) => round,
+            // No read or lease renewal is waiting for confirmation, so skip the quorum computation.
+            (None, None) => return,
+        };
         let (me, membership) = (self.cluster.me, self.log.membership());
         let round = leading.reads.round;
         // Find the latest heartbeat round that a quorum has answered. An answer also confirms all earlier rounds, and
         // the leader counts as having answered every round.
         let echo = |voter| if voter == me { round } else { leading.peer(voter).round };
-        let echoed = quorum_value(membership, echo);
+        // Most answers leave too few echoes to confirm anything. Rounds count from 1, so 0 confirms none.
+        let may_confirm = leading.may_have_quorum(membership, |peer| peer.round >= awaited);
+        let echoed = if may_confirm { quorum_value(membership, echo) } else { 0 };
         assert!(echoed <= round, "a quorum acknowledged a heartbeat round that was never sent");
         leading.lease.confirm(echoed, fx);
         self.finish_reads(echoed, fx);
@@ -141,6 +149,16 @@ mod tests {
             other => panic!("expected only timer cancellations, got {other:?}"),
         });
         (lease.rounds, cancelled.collect())
+    }
+
+    #[test]
+    fn awaited_round_is_the_earliest_whose_echo_changes_the_lease() {
+        use LeaseRound::{Asked, Held, None};
+        let states = [None, Held, Asked(1), Asked(2), Asked(3)];
+        for rounds in states.into_iter().flat_map(|one| states.map(|other| [one, other])) {
+            let earliest = (0..=3).find(|echoed| confirm(rounds, *echoed).0 != rounds);
+            assert_eq!(Lease { rounds, given_up: false }.awaited_round(), earliest, "{rounds:?}");
+        }
     }
 
     #[test]

@@ -103,7 +103,6 @@ mod log;
 mod message;
 mod options;
 mod progress;
-mod quorum;
 mod read;
 mod reconfigure;
 mod record;

@@ -44,6 +44,11 @@ impl ReadQueue {
         !self.pending.is_empty()
     }
 
+    /// The earliest round that a read waits for.
+    pub(super) fn awaited_round(&self) -> Option<u64> {
+        self.pending.front().map(|read| read.round)
+    }
+
     fn begin_round(&mut self, commit: Index) {
         assert!(!self.queued.is_empty(), "a read round needs at least one queued read");
         let round = self.next_round();

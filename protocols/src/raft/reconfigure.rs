@@ -209,12 +209,11 @@ impl Raft {
         let stays = |peer| now.contains(peer) && (!before.is_witness(peer) || now.is_witness(peer));
         leading.peers.retain(|progress| stays(progress.peer));
         for peer in now.all().filter(|peer| *peer != me) {
-            if leading.slot_of(peer).is_none() {
+            if let Err(slot) = leading.peers.binary_search_by_key(&peer, |progress| progress.peer) {
                 // Start replicating to a new member at once: committing this very entry may need its acknowledgement.
-                leading.peers.push(FollowerProgress::new(peer, last));
+                leading.peers.insert(slot, FollowerProgress::new(peer, last));
             }
         }
-        leading.peers.sort_by_key(|progress| progress.peer);
     }
 }
 

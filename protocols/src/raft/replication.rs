@@ -5,9 +5,9 @@ use std::sync::Arc;
 use contract::{Bugs, Effects, Entry, Index, Mark, NodeId, Payload, WireSize};
 
 use super::message::Message;
-use super::quorum::quorum_value;
 use super::record::Record;
 use super::{Law, LeaderState, Raft, RoleState, bugs};
+use crate::quorum::quorum_value;
 
 /// Sends an append without waiting for the leader's own write (dissertation §10.2.1).
 #[inline]
@@ -33,6 +33,7 @@ impl Raft {
             // A membership takes effect when it is appended, not when it commits (§6).
             self.update_peers(&before);
         }
+        self.assert_peers_match_membership();
         self.replicate(fx);
         mark
     }
@@ -103,6 +104,7 @@ impl Raft {
         if !self.is_leader() {
             return;
         }
+        self.assert_peers_match_membership();
         self.arm_heartbeat_timer(fx);
         // Start the lease timer before sending the heartbeats. The lease then expires before any follower becomes free
         // to vote for another candidate.
@@ -200,7 +202,10 @@ impl Raft {
         // The leader counts only its durable entries, because it writes in parallel with its followers.
         let own = bugs::own_match_index(self, self.log.durable());
         let held = |voter| if voter == me { own } else { leading.peer(voter).matched };
-        let reached = quorum_value(self.log.membership(), held);
+        let membership = self.log.membership();
+        // Most acks leave too few replicas past the commit index to move it.
+        let may_move = leading.may_have_quorum(membership, |peer| peer.matched > self.commit);
+        let reached = if may_move { quorum_value(membership, held) } else { self.commit };
         let reached = bugs::quorum_index(self, reached, held);
         // Commit by counting replicas only if the entry is from the current term. An older entry can still be
         // overwritten even when a quorum holds it (§5.4.2, Fig. 8), so it commits only along with a later entry.
