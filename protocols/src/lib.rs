@@ -27,6 +27,7 @@ pub mod kv;
 pub mod multi;
 pub mod multi_paxos;
 pub mod mvcc;
+mod node_map;
 pub mod paxos;
 pub mod percolator;
 mod quorum;
