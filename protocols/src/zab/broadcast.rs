@@ -8,6 +8,7 @@ use contract::{Effect, Effects, Entry, Index, Mark, Membership, NodeId, Payload}
 
 use super::message::Message;
 use super::{Law, LeaderStage, LearnerPhase, NextRole, RoleState, Zab, bugs};
+use crate::quorum::{may_be_quorum, quorum_value};
 
 /// The leader's side.
 impl Zab {
@@ -22,10 +23,10 @@ impl Zab {
         let entry = Entry { mark, payload };
         self.store(vec![entry.clone()], fx);
         let is_skipped = bugs::skipped_learners(self);
-        for (node, learner) in &mut self.leading_mut().learners {
+        for (node, learner) in self.leading_mut().learners.iter_mut() {
             // Send the proposal even to followers that are still synchronising, or their histories would have a gap.
             if learner.is_forwarded() && !learner.observes && !is_skipped(learner) {
-                fx.send(*node, Message::Propose { entry: entry.clone() }, None);
+                fx.send(node, Message::Propose { entry: entry.clone() }, None);
                 learner.sent = mark.index;
             }
         }
@@ -58,21 +59,28 @@ impl Zab {
         self.advance(fx);
     }
 
-    /// The last index that a quorum holds. A pending membership and all later entries need quorums of both the old and
-    /// the new voters. Earlier entries need only the old voters.
+    /// The last index that a quorum holds, if that is past the commit index. Otherwise it is at most the commit index.
+    ///
+    /// A pending membership and all later entries need quorums of both the old and the new voters. Earlier entries need
+    /// only the old voters.
     fn agreed(&self) -> Index {
+        // The acks after a quorum's have nothing left to commit.
+        if self.commit == self.log.last().index {
+            return self.commit;
+        }
         let held = |node: NodeId| {
             // A follower's acks count only after it has durably adopted this leader's history.
-            let learner = self.leading().learners.get(&node).filter(|learner| learner.is_synced());
+            let learner = self.leading().learners.get(node).filter(|learner| learner.is_synced());
             match node == self.cluster.me {
                 true => self.log.durable(),
                 false => learner.map_or(Index::ZERO, |learner| learner.acked),
             }
         };
+        // Most acks leave too few servers past the commit index to move it.
+        let ahead =
+            1 + self.leading().learners.count(|learner| learner.is_synced() && learner.acked > self.commit);
         let agreed = |group: &Membership| {
-            let held_by_voters = group.voters.iter().chain(&group.outgoing).map(|voter| held(*voter));
-            let by_quorum = held_by_voters.filter(|index| group.is_quorum(|node| held(node) >= *index));
-            by_quorum.max().unwrap_or(Index::ZERO)
+            if may_be_quorum(group, ahead) { quorum_value(group, held) } else { self.commit }
         };
         match self.log.pending_membership(self.commit) {
             None => agreed(&self.group),
@@ -88,9 +96,9 @@ impl Zab {
         let agreed = self.agreed();
         if agreed > self.commit {
             let membership_committed = self.commit_to(agreed, fx);
-            for (node, learner) in &self.leading().learners {
+            for (node, learner) in self.leading().learners.iter() {
                 if learner.is_forwarded() && !learner.observes {
-                    fx.send(*node, Message::Commit { index: agreed }, None);
+                    fx.send(node, Message::Commit { index: agreed }, None);
                 }
             }
             self.inform_observers(fx);
@@ -107,11 +115,11 @@ impl Zab {
         let Self { log, role: RoleState::Leading(leading), .. } = self else {
             panic!("inform_observers called on a non-leader")
         };
-        for (node, learner) in &mut leading.learners {
+        for (node, learner) in leading.learners.iter_mut() {
             if learner.is_forwarded() && learner.observes {
                 let entries = log.between(learner.sent.min(commit), commit);
                 learner.sent = commit.max(learner.sent);
-                fx.send(*node, Message::Inform { entries, commit }, None);
+                fx.send(node, Message::Inform { entries, commit }, None);
             }
         }
     }

@@ -92,7 +92,7 @@ impl Zab {
         leading.stage = LeaderStage::Electing;
         leading.own = Some(token);
         for node in leading.learners.keys() {
-            fx.send(*node, Message::NewEpoch { epoch }, Some(token));
+            fx.send(node, Message::NewEpoch { epoch }, Some(token));
         }
         self.arm_init_limit(fx);
     }
@@ -102,7 +102,7 @@ impl Zab {
         let votes = self.group.votes(from);
         let own = self.summary();
         let leading = self.leading_mut();
-        let learner = leading.learners.get_mut(&from).expect("the sender must be a connected learner");
+        let learner = leading.learners.get_mut(from).expect("the sender must be a connected learner");
         // Ignore an ACKEPOCH that does not answer a NEWEPOCH on this connection.
         if learner.state != LearnerState::Connected || leading.stage == LeaderStage::Connecting {
             return;
@@ -138,7 +138,7 @@ impl Zab {
         leading.first = first;
         let promised =
             leading.learners.iter().filter(|(_, learner)| matches!(learner.state, LearnerState::Promised(_)));
-        for node in promised.map(|(node, _)| *node).collect::<Vec<_>>() {
+        for node in promised.map(|(node, _)| node).collect::<Vec<_>>() {
             self.synchronise(node, fx);
         }
         self.arm_init_limit(fx);

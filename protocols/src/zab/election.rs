@@ -22,13 +22,14 @@
 //! Safety does not depend on the election. Discovery ensures that the leader is unique and its history recent. A wrong
 //! election only costs time, so no election state is persisted.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use contract::{Effect, Effects, Mark, NodeId};
 
 use super::message::{Message, PeerState, Summary, Vote};
 use super::{LeaderStage, LearnerPhase, NextRole, RoleState, Timer, Zab, bugs};
+use crate::node_map::NodeMap;
 
 /// The election state of a looking server.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -37,9 +38,9 @@ pub(super) struct ElectionState {
     /// This server's vote.
     vote: Vote,
     /// The votes of this round, its own among them (ZooKeeper's received set).
-    votes: BTreeMap<NodeId, Vote>,
+    votes: NodeMap<Vote>,
     /// For each settled server, its leader and whether it leads (the out-of-election set).
-    settled: BTreeMap<NodeId, (NodeId, bool)>,
+    settled: NodeMap<(NodeId, bool)>,
     /// Servers that agreed to a vote but need an invitation.
     resting: BTreeSet<NodeId>,
     /// Servers heard from since the vote was last repeated.
@@ -99,7 +100,7 @@ impl Zab {
             mode: ElectionMode::Voting,
             vote,
             votes,
-            settled: BTreeMap::new(),
+            settled: NodeMap::new(),
             resting: BTreeSet::new(),
             heard: BTreeSet::new(),
             cut_off: BTreeSet::new(),
@@ -117,8 +118,8 @@ impl Zab {
         self.role = RoleState::Looking(ElectionState {
             mode: ElectionMode::Pausing,
             vote,
-            votes: BTreeMap::new(),
-            settled: BTreeMap::new(),
+            votes: NodeMap::new(),
+            settled: NodeMap::new(),
             resting: BTreeSet::new(),
             heard: BTreeSet::new(),
             cut_off: BTreeSet::new(),
@@ -213,7 +214,7 @@ impl Zab {
             // The sender supports this vote but is not running an election itself. Remember the sender, because it
             // connects to the winner only if invited.
             PeerState::Resting => {
-                looking.settled.remove(&from);
+                looking.settled.remove(from);
                 if round == self.round && self.group.votes(from) {
                     looking.votes.insert(from, vote);
                     looking.resting.insert(from);
@@ -225,7 +226,7 @@ impl Zab {
                 return fx.send(from, notification, None);
             }
             PeerState::Looking => {
-                looking.settled.remove(&from);
+                looking.settled.remove(from);
                 self.join_round(round, vote, fx);
                 let RoleState::Looking(looking) = &mut self.role else { return };
                 looking.votes.insert(from, vote);
@@ -328,23 +329,30 @@ impl Zab {
     fn is_settled_on(&self, vote: Vote, round: u64) -> bool {
         let RoleState::Looking(looking) = &self.role else { return false };
         let (me, leader) = (self.cluster.me, vote.leader);
-        let leads = looking.settled.get(&leader).is_some_and(|(_, leads)| *leads);
-        let follow = |node| looking.settled.get(&node).is_some_and(|(whom, _)| *whom == leader);
-        let voted = |node| looking.votes.get(&node) == Some(&vote);
-        let elected = round == self.round && self.group.is_quorum(voted);
-        (leads && leader != me && self.group.is_quorum(follow))
-            || (elected && (leads || leader == me && self.group.votes(me)))
+        let leads = looking.settled.get(leader).is_some_and(|(_, leads)| *leads);
+        let is_followed = || looking.settled.has_quorum(&self.group, |(whom, _)| *whom == leader);
+        let is_elected =
+            || round == self.round && looking.votes.has_quorum(&self.group, |held| *held == vote);
+        (leads && leader != me && is_followed())
+            || ((leads || leader == me && self.group.votes(me)) && is_elected())
     }
 
     /// Whether a quorum shares this server's vote.
     fn is_shared(&self) -> bool {
         let RoleState::Looking(looking) = &self.role else { return false };
         let is_eligible = looking.vote.leader != self.cluster.me || self.group.votes(self.cluster.me);
-        is_eligible && self.group.is_quorum(|node| looking.votes.get(&node) == Some(&looking.vote))
+        is_eligible && looking.votes.has_quorum(&self.group, |held| *held == looking.vote)
     }
 
     /// Finalises a unanimous vote at once, and a quorum's vote after a wait.
     fn count_votes(&mut self, fx: &mut Effects<Self>) {
+        let RoleState::Looking(looking) = &self.role else { return };
+        // During the wait, only a unanimous vote changes anything.
+        if looking.mode == ElectionMode::Finalizing
+            && looking.votes.count(|held| *held == looking.vote) < self.group.voters.len()
+        {
+            return;
+        }
         if !self.is_shared() {
             return;
         }
@@ -352,7 +360,7 @@ impl Zab {
         let vote = looking.vote;
         let mut voters = self.group.voters.iter().chain(&self.group.outgoing);
         // Every voter agrees, so there is no better vote to wait for.
-        if voters.all(|voter| looking.votes.get(voter) == Some(&vote)) {
+        if voters.all(|voter| looking.votes.get(*voter) == Some(&vote)) {
             return self.conclude(vote, fx);
         }
         if looking.mode == ElectionMode::Voting {
@@ -391,7 +399,7 @@ impl Zab {
 
     /// Invites the voters that have not connected to this elected leader.
     pub(super) fn invite_voters(&self, fx: &mut Effects<Self>) {
-        for voter in self.voters().filter(|voter| !self.leading().learners.contains_key(voter)) {
+        for voter in self.voters().filter(|voter| !self.leading().learners.contains_key(*voter)) {
             fx.send(voter, Message::Invite { epoch: None }, None);
         }
     }

@@ -78,7 +78,7 @@ impl Learner {
     }
 
     pub(super) fn is_synced(&self) -> bool {
-        self.state == LearnerState::Synced
+        matches!(self.state, LearnerState::Synced)
     }
 
     /// Whether it made a promise that counts.

@@ -134,6 +134,7 @@ pub use message::{Message, PeerState, Summary, Vote};
 pub use options::{OptionError, Options};
 pub use record::Record;
 
+use crate::quorum::may_be_quorum;
 use learner::Learner;
 use log::Log;
 use role::{FollowerState, LeaderStage, LeaderState, LearnerPhase, NextRole, RoleState};
@@ -245,7 +246,7 @@ impl Replica for Zab {
             Message::Invite { epoch } => self.on_invite(from, epoch, fx),
             message => match &mut self.role {
                 RoleState::Leading(leading) => {
-                    if let Some(learner) = leading.learners.get_mut(&from) {
+                    if let Some(learner) = leading.learners.get_mut(from) {
                         learner.silent = 0;
                         self.on_learner_message(from, message, fx);
                     }
@@ -271,7 +272,7 @@ impl Replica for Zab {
                 let served = following.phase == LearnerPhase::Broadcast;
                 self.abandon(if served { NextRole::Look } else { NextRole::Pause }, fx);
             }
-            RoleState::Leading(leading) => drop(leading.learners.remove(&peer)),
+            RoleState::Leading(leading) => leading.learners.remove(peer),
             RoleState::Looking(looking) => looking.on_disconnect(peer),
             RoleState::Following(_) | RoleState::Resting => {}
         }
@@ -457,10 +458,10 @@ impl Zab {
     /// Whether this leader, once its own write is durable, forms a quorum with the learners that satisfy `counts`.
     fn has_quorum(&self, counts: impl Fn(&Learner) -> bool) -> bool {
         let leading = self.leading();
-        self.group.is_quorum(|node| match node == self.cluster.me {
-            true => leading.own.is_none(),
-            false => leading.learners.get(&node).is_some_and(&counts),
-        }) && leading.own.is_none()
+        let agrees = |node| node == self.cluster.me || leading.learners.get(node).is_some_and(&counts);
+        leading.own.is_none()
+            && may_be_quorum(&self.group, 1 + leading.learners.count(&counts))
+            && self.group.is_quorum(agrees)
     }
 
     /// Why a proposal cannot be taken now.

@@ -122,7 +122,7 @@ impl Zab {
                 ReadOrigin::Client(request) => fx.push(Effect::ReadAt { request, index: read.index }),
                 ReadOrigin::Learner(node, number) => {
                     // Skip a learner that has disconnected: it rejects its own pending reads.
-                    if self.leading().learners.get(&node).is_some_and(super::Learner::is_synced) {
+                    if self.leading().learners.get(node).is_some_and(super::Learner::is_synced) {
                         fx.send(node, Message::Synced { number, index: read.index }, None);
                     }
                 }
@@ -133,9 +133,9 @@ impl Zab {
 
     pub(super) fn ping(&self, fx: &mut Effects<Self>) {
         let round = self.leading().reads.round;
-        for (node, learner) in &self.leading().learners {
+        for (node, learner) in self.leading().learners.iter() {
             if learner.state != super::learner::LearnerState::Connected {
-                fx.send(*node, Message::Ping { round }, None);
+                fx.send(node, Message::Ping { round }, None);
             }
         }
     }

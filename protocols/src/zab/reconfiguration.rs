@@ -62,7 +62,7 @@ impl Zab {
                 reject(Rejection::Overloaded, fx);
             }
             Control::Transfer { to } => {
-                let synced = self.leading().learners.get(&to).is_some_and(Learner::is_synced);
+                let synced = self.leading().learners.get(to).is_some_and(Learner::is_synced);
                 if !synced || !self.group.votes(to) {
                     return reject(Rejection::Unsupported, fx);
                 }
@@ -107,7 +107,7 @@ impl Zab {
         match &mut change.kind {
             GroupChangeKind::Reconfigure(to) => {
                 let learners = &leading.learners;
-                let synced = |node| learners.get(&node).is_some_and(Learner::is_synced);
+                let synced = |node| learners.get(node).is_some_and(Learner::is_synced);
                 // Wait until a quorum of the new voters is synced, or the change would stall all commits.
                 if to.is_quorum(|node| node == me || synced(node)) {
                     // The membership entry needs a zxid. If this epoch has none left, step down to force a new epoch.
@@ -123,7 +123,7 @@ impl Zab {
                 let to = *to;
                 // Hand over only once the successor holds the whole history. Otherwise the successor would find a voter
                 // with a more recent history during discovery, and stop leading.
-                let holds_all = leading.learners.get(&to).is_some_and(|l| l.is_synced() && l.acked >= last);
+                let holds_all = leading.learners.get(to).is_some_and(|l| l.is_synced() && l.acked >= last);
                 if holds_all && !*asked {
                     *asked = true;
                     leading.successors.insert(to);
@@ -140,12 +140,12 @@ impl Zab {
         let Self { log, role: RoleState::Leading(leading), .. } = self else {
             panic!("propose_membership called on a non-leader")
         };
-        for (node, learner) in &mut leading.learners {
-            if to.votes(*node) && learner.observes {
+        for (node, learner) in leading.learners.iter_mut() {
+            if to.votes(node) && learner.observes {
                 learner.observes = false;
                 if learner.is_forwarded() {
                     for entry in log.between(learner.sent, last) {
-                        fx.send(*node, Message::Propose { entry }, None);
+                        fx.send(node, Message::Propose { entry }, None);
                     }
                     learner.sent = last;
                 }
@@ -164,9 +164,9 @@ impl Zab {
         assert!(!group.is_joint(), "a committed membership must not be joint");
         let me = self.cluster.me;
         let RoleState::Leading(leading) = &mut self.role else { panic!("activate called on a non-leader") };
-        leading.learners.retain(|node, _| group.contains(*node));
-        for (node, learner) in &mut leading.learners {
-            learner.observes = !group.votes(*node);
+        leading.learners.retain(|node, _| group.contains(node));
+        for (node, learner) in leading.learners.iter_mut() {
+            learner.observes = !group.votes(node);
         }
         if group.votes(me) {
             // Recheck pending reads: they may be waiting only for voters that were just removed.
@@ -174,7 +174,7 @@ impl Zab {
         }
         // This leader is not a voter in the new membership. Hand over to the voter with the longest history.
         let synced = leading.learners.iter().filter(|(_, learner)| learner.is_synced() && !learner.observes);
-        match synced.max_by_key(|(node, learner)| (learner.acked, **node)).map(|(node, _)| *node) {
+        match synced.max_by_key(|(node, learner)| (learner.acked, *node)).map(|(node, _)| node) {
             Some(to) => self.change(None, GroupChangeKind::HandOver { to, asked: false }, fx),
             None => self.abandon(NextRole::Look, fx),
         }
@@ -206,7 +206,7 @@ impl Zab {
         };
         let mut absent: BTreeSet<NodeId> = self.group.all().collect();
         absent.extend(planned.into_iter().flat_map(Membership::all));
-        absent.retain(|node| *node != me && !leading.learners.contains_key(node));
+        absent.retain(|node| *node != me && !leading.learners.contains_key(*node));
         for node in absent {
             fx.send(node, Message::Invite { epoch: Some(epoch) }, None);
         }

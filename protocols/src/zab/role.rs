@@ -1,6 +1,6 @@
 //! A server's roles, their state, and the transitions between them.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 
 use contract::{Effect, Effects, Epoch, Index, NodeId, Rejection, RequestId, Token};
 
@@ -10,6 +10,7 @@ use super::message::Vote;
 use super::read::ReadQueue;
 use super::reconfiguration::PendingGroupChange;
 use super::{Timer, Zab, bugs};
+use crate::node_map::NodeMap;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) enum RoleState {
@@ -53,7 +54,7 @@ pub(super) enum LearnerPhase {
 pub(super) struct LeaderState {
     pub(super) vote: Vote,
     pub(super) stage: LeaderStage,
-    pub(super) learners: BTreeMap<NodeId, Learner>,
+    pub(super) learners: NodeMap<Learner>,
     /// The in-flight write of this leader's `acceptedEpoch` or `currentEpoch`.
     pub(super) own: Option<Token>,
     /// The first index of its epoch: counters count from there.
@@ -104,7 +105,7 @@ impl Zab {
             let limit = if learner.is_synced() { options.sync_limit } else { options.init_limit };
             let silent = learner.silent > limit;
             if silent {
-                fx.disconnect(*node);
+                fx.disconnect(node);
             }
             !silent
         });
@@ -153,7 +154,7 @@ impl Zab {
     }
 
     pub(super) fn learner_mut(&mut self, node: NodeId) -> &mut Learner {
-        let learner = self.leading_mut().learners.get_mut(&node);
+        let learner = self.leading_mut().learners.get_mut(node);
         learner.expect("the node should be a connected learner")
     }
 
@@ -184,7 +185,7 @@ impl Zab {
         let mut held = Vec::new();
         match std::mem::replace(&mut self.role, RoleState::Resting) {
             RoleState::Leading(leading) => {
-                leading.learners.keys().for_each(|learner| fx.disconnect(*learner));
+                leading.learners.keys().for_each(|learner| fx.disconnect(learner));
                 held.extend(leading.reads.into_requests());
                 held.extend(leading.change.and_then(|change| change.request));
                 fx.push(Effect::CancelTimer(Timer::Tick));

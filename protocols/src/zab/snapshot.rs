@@ -56,7 +56,7 @@ impl Zab {
         // While the host read the chunk, this server may have stepped down, or the learner may have disconnected or
         // reconnected.
         let RoleState::Leading(leading) = &mut self.role else { return };
-        let Some(learner) = leading.learners.get_mut(&to) else { return };
+        let Some(learner) = leading.learners.get_mut(to) else { return };
         let LearnerState::Receiving(transfer) = &mut learner.state else { return };
         // A read for an earlier connection may have completed the transfer. The learner is then installing.
         if transfer.complete {

@@ -63,7 +63,7 @@ impl Zab {
     pub(super) fn on_ack_leader(&mut self, from: NodeId, epoch: Epoch, last: Mark, fx: &mut Effects<Self>) {
         let (accepted, commit) = (self.accepted, self.commit);
         let leading = self.leading_mut();
-        let learner = leading.learners.get_mut(&from).expect("the sender must be a connected learner");
+        let learner = leading.learners.get_mut(from).expect("the sender must be a connected learner");
         if epoch != accepted || learner.state != LearnerState::Synchronising(last) {
             return self.record_violation(Law::Integrity);
         }
@@ -92,7 +92,7 @@ impl Zab {
         self.inform_observers(fx);
         let commit = self.commit;
         for (node, learner) in self.leading().learners.iter().filter(|(_, learner)| learner.is_synced()) {
-            fx.send(*node, Message::UpToDate { commit: commit.min(learner.sent) }, None);
+            fx.send(node, Message::UpToDate { commit: commit.min(learner.sent) }, None);
         }
         if membership_committed {
             self.activate(fx);
