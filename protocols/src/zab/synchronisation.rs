@@ -7,7 +7,7 @@
 //!
 //! Once a quorum has acknowledged, the epoch is established and the leader's whole history is committed.
 
-use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId, Token};
+use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId, Payload, Token};
 
 use super::learner::{Learner, LearnerState};
 use super::message::Message;
@@ -195,10 +195,14 @@ impl Zab {
     pub(super) fn store(&mut self, entries: Vec<Entry>, fx: &mut Effects<Self>) -> Token {
         assert!(!entries.is_empty(), "store called without entries");
         let token = fx.persist(entries.iter().cloned().map(Record::Entry).collect());
+        let has_membership = entries.iter().any(|entry| matches!(entry.payload, Payload::Membership(_)));
         for entry in entries {
             self.log.append(entry, token);
         }
-        self.update_membership();
+        // Other transactions leave the membership as it is, and recomputing it copies every member.
+        if has_membership {
+            self.update_membership();
+        }
         token
     }
 
