@@ -78,7 +78,8 @@ impl MultiPaxos {
     fn count_support(&mut self, fx: &mut Effects<Self>) {
         let RoleState::Prober { supporters } = &self.role else { return };
         let supports = |node: NodeId| node == self.cluster.me || supporters.contains(&node);
-        if self.count_voters(supports) >= self.quorums().first && self.incoming.is_none() {
+        let first = self.quorums().first;
+        if 1 + supporters.len() >= first && self.count_voters(supports) >= first && self.incoming.is_none() {
             self.campaign(false, fx);
         }
     }
@@ -141,7 +142,7 @@ impl MultiPaxos {
     ) {
         let here = self.commit;
         let RoleState::Proposer(proposer) = &mut self.role else { return };
-        let Some(peer) = proposer.peers.get_mut(&from) else { return };
+        let Some(peer) = proposer.peers.get_mut(from) else { return };
         peer.heard(commit, 0);
         let report =
             proposer.reports.entry(from).or_insert(Phase1ReplyProgress { next: here.next(), done: false });

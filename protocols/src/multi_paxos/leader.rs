@@ -9,7 +9,7 @@ impl MultiPaxos {
     /// Sends a heartbeat with the commit index.
     pub(super) fn broadcast(&mut self, fx: &mut Effects<Self>) {
         let (ballot, commit, round) = (self.promised, self.commit, self.proposer().reads.round);
-        let peers: Vec<NodeId> = self.proposer().peers.keys().copied().collect();
+        let peers: Vec<NodeId> = self.proposer().peers.keys().collect();
         for peer in peers {
             fx.send(peer, Message::Accept { ballot, entries: Vec::new(), commit, round }, None);
         }
@@ -29,7 +29,7 @@ impl MultiPaxos {
         }
         self.ask_for_lease(fx);
         let (ballot, commit, round) = (self.promised, self.commit, self.proposer().reads.round);
-        let peers: Vec<NodeId> = self.proposer().peers.keys().copied().collect();
+        let peers: Vec<NodeId> = self.proposer().peers.keys().collect();
         for peer in peers {
             let entries = self.unanswered(peer);
             fx.send(peer, Message::Accept { ballot, entries, commit, round }, None);
@@ -57,7 +57,7 @@ impl MultiPaxos {
         let RoleState::Proposer(proposer) = &self.role else {
             panic!("check_quorum called on a non-proposer")
         };
-        let is_active = |node: NodeId| proposer.peers.get(&node).is_some_and(|peer| peer.active);
+        let is_active = |node: NodeId| proposer.peers.get(node).is_some_and(|peer| peer.active);
         let heard = self.count_voters(|node| node == self.cluster.me || is_active(node));
         // Step down if fewer voters than a Phase 2 quorum have answered, because the leader can then decide nothing.
         if heard < self.quorums().second {
@@ -71,12 +71,15 @@ impl MultiPaxos {
     /// Adds current and joining members as peers. Removed members stay peers until they learn of their removal.
     pub(super) fn add_peers(&mut self) {
         let me = self.cluster.me;
-        let mut nodes: Vec<NodeId> = self.config.members.all().collect();
-        let proposer = self.proposer();
+        let Self { role: RoleState::Proposer(proposer), config, .. } = self else {
+            panic!("add_peers called on a non-proposer")
+        };
+        let mut nodes: Vec<NodeId> = config.members.all().collect();
         nodes.extend(proposer.change.iter().flat_map(|change| change.to.all()));
         for node in nodes.into_iter().filter(|node| *node != me) {
-            proposer.peers.entry(node).or_default();
+            proposer.peers.get_or_default(node);
         }
+        proposer.outsiders = proposer.peers.keys().filter(|peer| !config.members.contains(*peer)).collect();
     }
 
     /// Arms the leader's quorum check for the maximum election timeout, by when its followers would time out.

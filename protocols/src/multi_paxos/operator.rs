@@ -24,6 +24,7 @@ use std::collections::BTreeSet;
 use contract::{Control, Effect, Effects, Epoch, Index, Membership, NodeId, Payload, Rejection, RequestId};
 
 use super::message::Message;
+use super::proposer::Proposer;
 use super::{MultiPaxos, RoleState, Timer};
 
 /// A change of the membership that an operator asked for.
@@ -158,7 +159,7 @@ impl MultiPaxos {
         let RoleState::Proposer(proposer) = &mut self.role else { return };
         let Some(change) = &mut proposer.change else { return };
         let is_near = |node: &NodeId| {
-            let near = proposer.peers.get(node).filter(|peer| peer.active);
+            let near = proposer.peers.get(*node).filter(|peer| peer.active);
             *node == me || near.is_some_and(|peer| peer.commit.0 + window >= commit.0)
         };
         let ready = change.to.voters.iter().filter(|node| is_near(node)).count();
@@ -203,7 +204,7 @@ impl MultiPaxos {
     fn hand_over(&mut self, fx: &mut Effects<Self>) {
         self.broadcast(fx);
         let peers = &self.proposer().peers.clone();
-        let voters = self.other_voters().filter_map(|voter| Some((peers.get(&voter)?.commit, voter)));
+        let voters = self.other_voters().filter_map(|voter| Some((peers.get(voter)?.commit, voter)));
         if let Some((_, to)) = voters.max_by_key(|(commit, voter)| (*commit, std::cmp::Reverse(*voter))) {
             self.appoint(to, fx);
         }
@@ -240,9 +241,15 @@ impl MultiPaxos {
     /// Drops removed peers once they know of their removal.
     pub(super) fn drop_informed_peers(&mut self) {
         let Self { role: RoleState::Proposer(proposer), config, .. } = self else { return };
-        let joins = |node: &NodeId| proposer.change.as_ref().is_some_and(|change| change.to.contains(*node));
-        proposer
-            .peers
-            .retain(|node, peer| config.members.contains(*node) || joins(node) || peer.commit < config.since);
+        let Proposer { peers, outsiders, change, .. } = &mut **proposer;
+        outsiders.retain(|node| {
+            let joins = change.as_ref().is_some_and(|change| change.to.contains(*node));
+            let peer = peers.get(*node).expect("an outsider must be a peer");
+            let stays = joins || peer.commit < config.since;
+            if !stays {
+                peers.remove(*node);
+            }
+            stays
+        });
     }
 }

@@ -12,6 +12,7 @@ use super::operator::{LeaderTransfer, MembershipChange};
 use super::read::{Lease, ReadQueue};
 use super::record::Record;
 use super::{Law, MultiPaxos, RoleState, bugs};
+use crate::node_map::NodeMap;
 
 /// The state of a replica that runs Phase 1 or leads.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -33,7 +34,9 @@ pub(super) struct Proposer {
     /// Proposals waiting for a slot.
     pub(super) queue: VecDeque<(RequestId, Payload)>,
     /// The replicas that receive heartbeats.
-    pub(super) peers: BTreeMap<NodeId, PeerProgress>,
+    pub(super) peers: NodeMap<PeerProgress>,
+    /// Those of `peers` that are not members, in order. They are joining, or were removed.
+    pub(super) outsiders: Vec<NodeId>,
     pub(super) reads: ReadQueue,
     pub(super) lease: Lease,
     pub(super) change: Option<MembershipChange>,
@@ -96,7 +99,8 @@ impl Proposer {
             inherited: Index::ZERO,
             open: VecDeque::new(),
             queue: VecDeque::new(),
-            peers: BTreeMap::new(),
+            peers: NodeMap::new(),
+            outsiders: Vec::new(),
             reads: ReadQueue::default(),
             lease: Lease::default(),
             change: None,
@@ -124,14 +128,19 @@ impl MultiPaxos {
     /// survive the failures that it tolerates.
     pub(super) fn has_phase_one(&self) -> bool {
         let RoleState::Proposer(proposer) = &self.role else { return false };
+        let first = self.quorums().first;
+        // Every promise leads here, so look the voters up only once enough acceptors have answered.
+        if 1 + proposer.reports.len() < first {
+            return false;
+        }
         let partial = bugs::counts_partial_reports(self);
         let reported = |node| proposer.reports.get(&node).is_some_and(|report| report.done || partial);
-        let knows = |node| proposer.peers.get(&node).is_some_and(|peer| peer.commit >= self.config.since);
+        let knows = |node| proposer.peers.get(node).is_some_and(|peer| peer.commit >= self.config.since);
         let promised = |node: NodeId| {
             // The proposer's own promise counts only once it is durable.
             if node == self.cluster.me { proposer.promise.is_none() } else { reported(node) && knows(node) }
         };
-        self.count_voters(promised) >= self.quorums().first
+        self.count_voters(promised) >= first
     }
 
     /// Becomes leader, proposes values and starts reads, if their conditions are met.
@@ -164,7 +173,8 @@ impl MultiPaxos {
 
     /// Proposes batches until no value is waiting or no slot is available.
     fn propose_ready(&mut self, fx: &mut Effects<Self>) {
-        while self.has_phase_one() && self.pending_membership.is_none() {
+        // Every acceptance leads here. Test for Phase 1 last, because that looks up every voter.
+        while self.has_value_and_room() && self.pending_membership.is_none() && self.has_phase_one() {
             let mut entries = Vec::new();
             while entries.len() < self.cluster.options.max_batch
                 && let Some((request, payload)) = self.next_proposal()
@@ -185,19 +195,25 @@ impl MultiPaxos {
         }
     }
 
+    /// Whether a value waits for a slot, and the window has room for it.
+    fn has_value_and_room(&self) -> bool {
+        let RoleState::Proposer(proposer) = &self.role else { return false };
+        let has_value = !proposer.adopted.is_empty() || !proposer.queue.is_empty();
+        has_value && (proposer.open.len() as u64) < self.cluster.options.window
+    }
+
     /// The proposal for the next slot, if one is allowed.
     fn next_proposal(&mut self) -> Option<(Option<RequestId>, Payload)> {
+        if !self.has_value_and_room() {
+            return None;
+        }
         let slot = self.next_slot();
         let before = if slot.prev() > self.commit { self.slots.get(slot.prev()) } else { None };
         if before.is_some_and(|before| matches!(before.entry.payload, Payload::Membership(_))) {
             // The previous slot holds an uncommitted membership change, so this slot's voters are not known yet.
             return None;
         }
-        let window = self.cluster.options.window;
         let proposer = self.proposer();
-        if proposer.open.len() as u64 >= window {
-            return None;
-        }
         // An acceptor reported a value for this slot in Phase 1. An earlier ballot may have decided that value, so
         // propose it instead of a client command (P2c).
         if let Some(entry) = proposer.adopted.remove(&slot) {
@@ -240,7 +256,7 @@ impl MultiPaxos {
         if round > proposer.reads.round || slots.iter().any(|slot| *slot >= next) {
             return self.report_violation(Law::BallotsAreUnique);
         }
-        let Some(peer) = proposer.peers.get_mut(&from) else { return };
+        let Some(peer) = proposer.peers.get_mut(from) else { return };
         peer.heard(commit, round);
         for slot in slots {
             self.count_acceptance(*slot, from);
@@ -263,7 +279,8 @@ impl MultiPaxos {
         };
         let acks = &mut proposer.open[offset as usize].acks;
         acks.insert(acceptor);
-        if config.members.voters.iter().filter(|voter| acks.contains(voter)).count() >= second {
+        // Only voters count, but too few acceptors need no look at the membership.
+        if acks.len() >= second && acks.intersection(&config.members.voters).count() >= second {
             slots.choose(slot);
         }
     }

@@ -120,9 +120,11 @@ impl MultiPaxos {
         };
         assert!(round <= proposer.reads.round, "checked a read round that was never sent");
         let echoes = |node: NodeId| {
-            node == self.cluster.me || proposer.peers.get(&node).is_some_and(|peer| peer.round >= round)
+            node == self.cluster.me || proposer.peers.get(node).is_some_and(|peer| peer.round >= round)
         };
-        self.count_voters(echoes) >= self.quorums().second
+        let second = self.quorums().second;
+        // Every answer leads here, so look the voters up only once enough peers have echoed.
+        1 + proposer.peers.count(|peer| peer.round >= round) >= second && self.count_voters(echoes) >= second
     }
 
     /// Serves the reads whose rounds a quorum has echoed.
