@@ -66,6 +66,7 @@ impl Vr {
         let was_member = self.group.contains(self.cluster.me);
         let (first, is_member) = (group.first, group.contains(self.cluster.me));
         self.saving = Some(fx.persist(vec![Record::Group(group.clone())]));
+        self.rotation = group.rotation();
         self.group = group;
         (self.view, self.last_normal) = (first, first);
         if is_member && view > first {

@@ -4,6 +4,7 @@
 //! 65 536.
 
 use std::fmt;
+use std::sync::Arc;
 
 use contract::{Epoch, Index, Membership, NodeId};
 use serde::{Deserialize, Serialize};
@@ -52,26 +53,8 @@ impl Group {
         self.members.voters.iter().copied().filter(move |member| *member != me)
     }
 
-    /// The primary of a view. Members take turns.
-    pub(super) fn primary(&self, view: Epoch) -> NodeId {
-        assert_eq!(epoch_of(view), epoch_of(self.first), "the view is outside the group's epoch");
-        let turn = (view.0 - self.first.0) % self.members.voters.len() as u64;
-        *self
-            .members
-            .voters
-            .iter()
-            .nth(turn as usize)
-            .expect("the primary's position must be below the number of voters")
-    }
-
-    /// The first view after `view` in which `node` is primary.
-    pub(super) fn next_view_of(&self, node: NodeId, view: Epoch) -> Epoch {
-        assert!(self.contains(node), "a non-member is never primary");
-        let mut next = view.next();
-        while self.primary(next) != node {
-            next = next.next();
-        }
-        next
+    pub(super) fn rotation(&self) -> Rotation {
+        Rotation { first: self.first, members: self.members.voters.iter().copied().collect() }
     }
 
     /// f + 1 of 2f + 1.
@@ -82,6 +65,33 @@ impl Group {
     /// The answers that a recovering replica needs in order to intersect every quorum that it was in: f + 1 of 2f + 1.
     pub(super) fn answers(&self) -> usize {
         self.members.voters.len() - self.quorum() + 1
+    }
+}
+
+/// The order in which a group's members are primary. Every message needs the primary, and a set has no index.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Rotation {
+    /// The epoch's first view.
+    first: Epoch,
+    members: Arc<[NodeId]>,
+}
+
+impl Rotation {
+    /// The primary of a view. Members take turns.
+    pub(super) fn primary(&self, view: Epoch) -> NodeId {
+        assert_eq!(epoch_of(view), epoch_of(self.first), "the view is outside the group's epoch");
+        let turn = (view.0 - self.first.0) % self.members.len() as u64;
+        self.members[turn as usize]
+    }
+
+    /// The first view after `view` in which `node` is primary.
+    pub(super) fn next_view_of(&self, node: NodeId, view: Epoch) -> Epoch {
+        assert!(self.members.contains(&node), "a non-member is never primary");
+        let mut next = view.next();
+        while self.primary(next) != node {
+            next = next.next();
+        }
+        next
     }
 }
 
@@ -112,11 +122,11 @@ mod tests {
     #[test]
     fn primary_rotates_among_members_in_every_epoch() {
         let first = group(3);
-        assert_eq!([0, 1, 2, 3].map(|view| first.primary(Epoch(view)).0), [1, 2, 3, 1]);
-        assert_eq!(first.next_view_of(NodeId(1), Epoch(0)), Epoch(3));
+        assert_eq!([0, 1, 2, 3].map(|view| first.rotation().primary(Epoch(view)).0), [1, 2, 3, 1]);
+        assert_eq!(first.rotation().next_view_of(NodeId(1), Epoch(0)), Epoch(3));
         let second = first.followed_by(Membership::of([2, 5].map(NodeId)), Index(9));
         assert_eq!(second.first, Epoch(VIEWS_PER_EPOCH));
-        assert_eq!(second.primary(Epoch(VIEWS_PER_EPOCH + 1)), NodeId(5));
+        assert_eq!(second.rotation().primary(Epoch(VIEWS_PER_EPOCH + 1)), NodeId(5));
         assert_eq!((epoch_of(second.first), epoch_of(Epoch(VIEWS_PER_EPOCH - 1))), (1, 0));
     }
 }

@@ -98,7 +98,7 @@ pub use options::{OptionError, Options};
 pub use record::Record;
 pub use starts::Starts;
 
-use group::epoch_of;
+use group::{Rotation, epoch_of};
 use log::Log;
 use normal::PrimaryState;
 use recovery::RecoveryState;
@@ -147,6 +147,8 @@ pub struct Vr {
     starts: Starts,
     /// The members of the current epoch.
     group: Group,
+    /// The primaries of `group`, which alone determines them.
+    rotation: Rotation,
     view: Epoch,
     /// The latest view in which it was in normal operation (v' in §4.2).
     last_normal: Epoch,
@@ -226,6 +228,7 @@ impl Replica for Vr {
         let vr = Self {
             cluster: Arc::new(cluster.clone()),
             starts,
+            rotation: group.rotation(),
             group,
             view,
             last_normal: view,
@@ -403,7 +406,7 @@ impl Vr {
     }
 
     fn primary(&self) -> NodeId {
-        self.group.primary(self.view)
+        self.rotation.primary(self.view)
     }
 
     /// The primary that clients should contact. A replica outside the group does not hear of later views.

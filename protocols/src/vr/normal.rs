@@ -1,18 +1,17 @@
 //! Normal operation (§4.1): the primary orders operations and replicates them to the backups.
 
-use std::collections::BTreeMap;
-
 use contract::{Effect, Effects, Entry, Epoch, Index, Mark, NodeId, Payload, Rejection, RequestId};
 
 use super::message::Message;
 use super::read::ReadQueue;
 use super::{Law, Status, Vr};
+use crate::node_map::NodeMap;
 
 /// A primary's state.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(super) struct PrimaryState {
     /// What each backup has acknowledged in this view.
-    pub(super) acks: BTreeMap<NodeId, BackupAck>,
+    pub(super) acks: NodeMap<BackupAck>,
     pub(super) reads: ReadQueue,
     /// The last entry inherited from earlier views, which may have committed entries up to it.
     pub(super) inherited: Index,
@@ -26,21 +25,19 @@ pub(super) struct BackupAck {
 
 impl PrimaryState {
     pub(super) fn new(inherited: Index) -> Self {
-        Self { acks: BTreeMap::new(), reads: ReadQueue::default(), inherited }
+        Self { acks: NodeMap::new(), reads: ReadQueue::default(), inherited }
     }
 
-    /// The highest value that a quorum has reached, the primary's own among them.
-    pub(super) fn agreed<T: Copy + Ord + Default>(
-        &self,
-        own: T,
-        quorum: usize,
-        members: usize,
-        of: impl Fn(&BackupAck) -> T,
-    ) -> T {
-        let mut values: Vec<T> = self.acks.values().map(of).chain([own]).collect();
-        values.resize(members.max(values.len()), T::default());
-        values.sort_unstable();
-        values[values.len() - quorum]
+    /// Whether the primary and the backups whose acks satisfy `counts` are a quorum.
+    pub(super) fn has_quorum(&self, quorum: usize, counts: impl Fn(&BackupAck) -> bool) -> bool {
+        1 + self.acks.count(counts) >= quorum
+    }
+
+    /// The last op-number that a quorum holds, given the primary's own. Enough backups for a quorum must have acked.
+    fn agreed(&self, own: Index, quorum: usize) -> Index {
+        let mut held: Vec<Index> = self.acks.values().map(|ack| ack.op).chain([own]).collect();
+        held.sort_unstable();
+        held[held.len() - quorum]
     }
 }
 
@@ -89,11 +86,11 @@ impl Vr {
         let Status::Primary(leading) = &self.status else { return };
         let last = self.log.last().index;
         for backup in self.group.others(self.cluster.me) {
-            let acked = leading.acks.get(&backup).map_or(Index::ZERO, |ack| ack.op);
+            let acked = leading.acks.get(backup).map_or(Index::ZERO, |ack| ack.op);
             let limit = self.cluster.options.max_prepare_entries as u64;
             // Send only a heartbeat to a backup that has not acked in this view, or that needs compacted entries. The
             // backup then notices its gap and starts a state transfer.
-            let message = match leading.acks.contains_key(&backup) && acked >= self.log.start().index {
+            let message = match leading.acks.contains_key(backup) && acked >= self.log.start().index {
                 true => self.prepare(acked, self.log.between(acked, last.min(Index(acked.0 + limit)))),
                 false => self.prepare(last, Vec::new()),
             };
@@ -119,7 +116,7 @@ impl Vr {
         if op > last || round > leading.reads.round {
             return self.record_violation(Law::OnePrimary);
         }
-        let ack = leading.acks.entry(from).or_default();
+        let ack = leading.acks.get_or_default(from);
         // Acks may be reordered, so keep the highest values.
         *ack = BackupAck { op: ack.op.max(op), round: ack.round.max(round) };
         self.advance_commit(fx);
@@ -130,9 +127,11 @@ impl Vr {
     /// by `last_normal`, not by the views of its entries.
     fn advance_commit(&mut self, fx: &mut Effects<Self>) {
         let Status::Primary(leading) = &self.status else { return };
-        let (quorum, members) = (self.group.quorum(), self.group.members.voters.len());
-        let agreed = leading.agreed(self.log.last().index, quorum, members, |ack| ack.op);
-        self.commit_to(agreed, fx);
+        let (quorum, last) = (self.group.quorum(), self.log.last().index);
+        // Most acks commit nothing, and counting is cheaper than sorting.
+        if last > self.commit && leading.has_quorum(quorum, |ack| ack.op > self.commit) {
+            self.commit_to(leading.agreed(last, quorum), fx);
+        }
         self.begin_reads(fx);
     }
 }
@@ -155,7 +154,7 @@ impl Vr {
         if view < self.view || !self.takes_part() {
             return;
         }
-        if from != self.group.primary(view) {
+        if from != self.rotation.primary(view) {
             return self.record_violation(Law::OnePrimary);
         }
         // A lagging replica waits too. Its checkpoint may take longer than the timeout, and the primary is alive.

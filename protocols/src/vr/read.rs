@@ -63,10 +63,10 @@ impl Vr {
 
     /// Serves the reads whose round a quorum has echoed.
     pub(super) fn finish_reads(&mut self, fx: &mut Effects<Self>) {
-        let (quorum, members) = (self.group.quorum(), self.group.members.voters.len());
+        let quorum = self.group.quorum();
         let Status::Primary(leading) = &mut self.status else { return };
-        let echoed = leading.agreed(leading.reads.round, quorum, members, |ack| ack.round);
-        if echoed < leading.reads.round || leading.reads.begun.is_empty() {
+        let round = leading.reads.round;
+        if leading.reads.begun.is_empty() || !leading.has_quorum(quorum, |ack| ack.round >= round) {
             return;
         }
         let index = leading.reads.index;

@@ -11,31 +11,42 @@
 //! announces its restart to a quorum before it rejoins. So some member of any other quorum knows of the restart, or
 //! answered the recovery from the later view.
 
-use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use contract::NodeId;
 use serde::{Deserialize, Serialize};
 
+use crate::node_map::NodeMap;
+
 /// A crash vector: the highest known start count of each node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct Starts(BTreeMap<NodeId, u64>);
+pub struct Starts(
+    // A view change sends the vector from every member to every other, so the messages share it.
+    Arc<NodeMap<u64>>,
+);
 
 impl Starts {
     /// A node's start count.
     pub fn of(&self, node: NodeId) -> u64 {
-        self.0.get(&node).copied().unwrap_or(0)
+        self.0.get(node).copied().unwrap_or(0)
     }
 
     /// Raises a node's start count to at least `starts`.
     pub(super) fn learn(&mut self, node: NodeId, starts: u64) {
-        let known = self.0.entry(node).or_default();
-        *known = starts.max(*known);
+        // Copy a shared vector only if it changes.
+        if self.0.get(node).is_none_or(|known| *known < starts) {
+            Arc::make_mut(&mut self.0).insert(node, starts);
+        }
     }
 
     /// Merges another vector.
     pub(super) fn merge(&mut self, other: &Self) {
-        for (node, starts) in &other.0 {
-            self.learn(*node, *starts);
+        // The members' vectors soon agree, and comparing them needs no search for each node.
+        if self == other {
+            return;
+        }
+        for (node, starts) in other.0.iter() {
+            self.learn(node, *starts);
         }
     }
 

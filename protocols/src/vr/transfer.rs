@@ -90,7 +90,7 @@ impl Vr {
                 // Ignore a delayed message: its log ends before this replica's checkpoint.
                 return;
             }
-            if self.group.primary(view) == self.cluster.me {
+            if self.rotation.primary(view) == self.cluster.me {
                 // This replica is the designated primary of the sender's view, but never started that view.
                 // The view is running nonetheless, so another replica must have acted as its primary.
                 return self.record_violation(Law::OnePrimary);

@@ -116,8 +116,12 @@ impl Vr {
     /// Sends this replica's log to the new primary, once a quorum has joined.
     fn try_agree(&mut self, fx: &mut Effects<Self>) {
         let Status::Changing(change) = &self.status else { return };
+        // Every member calls for the view, so look for voided calls only once there are enough calls.
+        if change.agreed || change.joined.len() < self.group.quorum() {
+            return;
+        }
         let joined = change.joined.iter().filter(|(node, start)| self.counts(**node, **start)).count();
-        if change.agreed || joined < self.group.quorum() {
+        if joined < self.group.quorum() {
             return;
         }
         let Status::Changing(change) = &mut self.status else { return };
@@ -203,7 +207,7 @@ impl Vr {
         match self.status {
             Status::Primary(_) => {}
             Status::Backup | Status::Changing(_) => {
-                self.start_view_change(self.group.next_view_of(self.cluster.me, self.view), fx);
+                self.start_view_change(self.rotation.next_view_of(self.cluster.me, self.view), fx);
             }
             Status::Outside(_) | Status::Recovering(_) => {
                 let reason = Rejection::NotLeader { leader: self.leader() };
@@ -220,7 +224,7 @@ impl Vr {
             Status::Primary(_) if !self.group.contains(to) => Rejection::Unsupported,
             Status::Primary(_) => {
                 if to != self.cluster.me {
-                    self.start_view_change(self.group.next_view_of(to, self.view), fx);
+                    self.start_view_change(self.rotation.next_view_of(to, self.view), fx);
                 }
                 return fx.push(Effect::Controlled { request });
             }
