@@ -61,6 +61,7 @@ pub use options::Options;
 
 use crate::KvService;
 use crate::keyed_journal::KeyedJournal;
+use crate::quorum::contains_quorum;
 
 /// The order of a register's values.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -161,7 +162,7 @@ impl Abd {
         if register.tag > open.register.tag {
             open.register = register;
         }
-        if !self.cluster.founders.is_quorum(|node| open.heard.contains(&node)) {
+        if !contains_quorum(&self.cluster.founders, &open.heard) {
             return;
         }
         let skip = bugs::skips_write_back(self.cluster.bugs, open);

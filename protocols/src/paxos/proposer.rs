@@ -6,6 +6,7 @@ use contract::{Bytes, Effect, Effects, NodeId, RequestId};
 
 use super::message::Message;
 use super::{Ballot, Paxos, Proposal, Timer, bugs};
+use crate::quorum::may_be_quorum;
 
 /// A node's attempt to decide a key.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -101,7 +102,10 @@ impl Paxos {
         };
         let ProposerPhase::Prepare(promises) = &mut proposer.phase else { return };
         promises.insert(from, accepted);
-        if !self.cluster.founders.is_quorum(|node| promises.contains_key(&node)) {
+        let founders = &self.cluster.founders;
+        if !may_be_quorum(founders, promises.len())
+            || !founders.is_quorum(|node| promises.contains_key(&node))
+        {
             return;
         }
         // Adopt the reported proposal with the highest ballot. If an earlier ballot decided a value, that proposal
