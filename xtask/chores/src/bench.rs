@@ -39,6 +39,8 @@ pub(crate) enum Suite {
     Failures,
     /// The time and the memory for ten times the work. This needs etcd, Redis and MariaDB.
     Growth,
+    /// The cost of an event on 5 and on 101 nodes, for each replicated protocol.
+    Nodes,
     /// The README's build, beside another commit's. Each is built once.
     Build,
 }
@@ -68,13 +70,13 @@ pub(crate) fn run(runs: usize) {
     line("Raft on LSM and NVMe, 100 writes/s", median(runs, || raft(100.0, 60)), "sim s/CPU s", ">= 600");
 }
 
-fn median(runs: usize, measure: impl Fn() -> f64) -> f64 {
+pub(crate) fn median(runs: usize, measure: impl Fn() -> f64) -> f64 {
     let mut figures: Vec<f64> = (0..runs).map(|_| measure()).collect();
     figures.sort_by(f64::total_cmp);
     figures[runs / 2]
 }
 
-fn nanoseconds(work: impl FnOnce()) -> f64 {
+pub(crate) fn nanoseconds(work: impl FnOnce()) -> f64 {
     let start = ProcessTime::now();
     work();
     start.elapsed().as_nanos() as f64

@@ -4,6 +4,7 @@
 
 mod against;
 mod bench;
+mod bench_nodes;
 mod bugs;
 mod catch_up;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
@@ -205,6 +206,7 @@ fn main() -> ExitCode {
                     Ok(())
                 }
                 bench::Suite::Growth => against::growth::run(root),
+                bench::Suite::Nodes => bench_nodes::run(runs),
                 bench::Suite::Recording => pages::bench(root, runs),
                 bench::Suite::Peers => peers::run(&peers, runs),
                 bench::Suite::Cluster => peers::cluster(root),
