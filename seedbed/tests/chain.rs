@@ -10,6 +10,7 @@
 //! - Each start of the head opens an epoch with an empty entry. The head leads once that entry is acknowledged.
 //!   Otherwise a new entry could get the mark of one that the crash has lost.
 
+use std::cell::Cell;
 use std::time::Duration;
 
 use seedbed::contract::{
@@ -23,6 +24,11 @@ use serde::Serialize;
 const RESEND_AFTER: Duration = Duration::from_millis(200);
 /// The most entries in one message.
 const BATCH: usize = 64;
+
+thread_local! {
+    /// The wire size of a message. A test of false sizes replaces it.
+    pub(crate) static SIZING: Cell<fn(&Message) -> usize> = const { Cell::new(serialized_size) };
+}
 
 /// The registry entry, named `chain`.
 pub(crate) fn protocol() -> registry::Protocol {
@@ -46,7 +52,7 @@ struct Chain {
 }
 
 #[derive(Clone, Debug, Serialize)]
-enum Message {
+pub(crate) enum Message {
     /// Consecutive entries, on their way to the tail.
     Forward(Vec<Entry>),
     /// The tail holds all entries up to this index.
@@ -142,7 +148,7 @@ impl Protocol for Chain {
     }
 
     fn wire_size(message: &Message) -> usize {
-        serialized_size(message)
+        SIZING.get()(message)
     }
 }
 

@@ -8,6 +8,7 @@ mod commands;
 mod conformance;
 mod examples;
 mod failures;
+mod fairness;
 mod isolated;
 mod leaks;
 mod logs;
