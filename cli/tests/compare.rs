@@ -142,7 +142,7 @@ fn remaining_differences_stand_beside_the_metrics_that_they_affect() {
     assert!(!elections.contains("in memory"), "{elections}");
     assert_eq!(notes_of("throughput", "--vary cluster.protocol=raft,multi-paxos"), "");
     let engines = notes_of("throughput", "--vary engine.compression=none,lz4");
-    assert!(engines.contains("no read reached a disk") && engines.contains("mostly padding"), "{engines}");
+    assert!(engines.contains("any read reached a disk") && engines.contains("mostly padding"), "{engines}");
 }
 
 #[test]

@@ -194,7 +194,9 @@ fn no_link_carries_more_than_its_bandwidth() {
             "rate = 2000, value-size = '4KiB', retry-after = '1s', timeout = '3s'",
             &net,
         );
-        let report = run(&parse(&text, &[]), case).report;
+        // Many clients of Paxos spend the link on their retries.
+        let clients = if protocol == "paxos" { 2 } else { 12 };
+        let report = run(&parse(&text, &[format!("cluster.clients={clients}")]), case).report;
         let directions = if LEADERLESS.contains(&protocol) { 2 } else { 1 };
         let capacity = directions * megabits * 1_000_000 / 8 * 4;
         let carried = report.operations.answered * 4096;

@@ -64,6 +64,15 @@ impl EventGates {
         self.gates.push(EventGate::default());
     }
 
+    /// Keeps all nodes but one busy until a time.
+    pub(crate) fn delay_others(&mut self, first: usize, until: Time) {
+        // Only with a cost does the kernel ask whether a node is busy.
+        self.costly = true;
+        for (_, gate) in self.gates.iter_mut().enumerate().filter(|(slot, _)| *slot != first) {
+            gate.busy_until = until.0;
+        }
+    }
+
     /// Whether any gate may hold events.
     #[inline]
     pub(crate) fn any(&self) -> bool {

@@ -197,6 +197,9 @@ impl Kernel {
             endpoints,
         };
         state.disks.iter_mut().for_each(|disk| disk.configure(settings));
+        if let Some((first, length)) = settings.head_start {
+            state.gates.delay_others(first.slot(), Time::ZERO + length);
+        }
         if let Some(machine) = settings.machine {
             state.install_machine(machine);
         }

@@ -32,7 +32,7 @@ pub struct Limit {
 
 /// The fields that have a limit of their own.
 pub const LIMITS: &[Limit] = &[
-    limit("cluster.nodes", "1000", "120 MiB; Raft needs over 6 minutes per simulated second"),
+    limit("cluster.nodes", "1000", "400 MiB, and 3 CPU seconds for each simulated second of Raft"),
     limit("cluster.clients", "50000", "100 MiB"),
     limit("engine.memory", "\"1GiB\"", "as much memory as clients write"),
     limit("engine.memtable", "\"1GiB\"", "as much memory as clients write"),

@@ -101,6 +101,9 @@ pub struct WorldSettings {
     /// ("safe file flush" in Pillai and others, OSDI 2014). fsync(2) does not promise it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub sync_covers_name: bool,
+    /// A node, and the time for which all other nodes are still busy booting. A shared machine ignores it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub head_start: Option<(NodeId, Duration)>,
     /// The nodes whose disks differ from [`WorldConfig::disk`].
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub node_disks: Vec<(NodeId, DiskConfig)>,

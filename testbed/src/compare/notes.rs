@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
-use contract::Channel;
+use contract::{Address, Channel};
 use run::RunSpec;
 use serde::Serialize;
-use sim::config::Latency;
+use sim::config::{Latency, LinkRule};
 
 use super::Variants;
 use super::facts::RunFacts;
@@ -27,6 +27,9 @@ const SPACE: &[&str] = &["write amplification", "read amplification", "space amp
 
 /// The size of a preloaded key in an engine. Other keys are a little shorter.
 const KEY_BYTES: usize = 10;
+
+/// Fewer disk reads for each operation come from restarts.
+const RARE_READS: f64 = 0.02;
 
 /// The metrics that each cause affects, and its sentence if it applies.
 type Cause = (&'static [&'static [&'static str]], fn(&Ranked<'_>) -> Option<String>);
@@ -200,17 +203,23 @@ fn further_timers(ranked: &Ranked<'_>) -> Option<String> {
         .then(|| format!("further timers in `cluster.options` can slow a recovery: {}.", each.join("; ")))
 }
 
-/// The longest round trip between two zones.
-fn round_trip(spec: &RunSpec) -> Duration {
-    let median =
-        |latency| if let Latency::LogNormal { median, .. } = latency { median } else { Duration::ZERO };
-    2 * spec.world.links.iter().map(|rule| median(rule.net.latency)).max().unwrap_or_default()
+/// The longest round trip between two zones, of which at least so many have a node.
+fn round_trip(spec: &RunSpec, with_nodes: usize) -> Duration {
+    let has_node = |zone: &&&Vec<Address>| zone.iter().any(|it| matches!(it, Address::Node(_)));
+    let median = |rule: &LinkRule| match rule.net.latency {
+        Latency::LogNormal { median, .. } => median,
+        _ => Duration::ZERO,
+    };
+    let rules = spec.world.links.iter();
+    let used =
+        rules.filter(|rule| [&rule.links.from, &rule.links.to].iter().filter(has_node).count() >= with_nodes);
+    2 * used.map(median).max().unwrap_or_default()
 }
 
 fn early_suspicion(ranked: &Ranked<'_>) -> Option<String> {
     let is_early =
-        |spec: &&RunSpec| suspicion(spec).is_some_and(|silence| *silence.start() < round_trip(spec));
-    let round_trip = format_duration(round_trip(ranked.specs().find(is_early)?));
+        |spec: &&RunSpec| suspicion(spec).is_some_and(|silence| *silence.start() < round_trip(spec, 2));
+    let round_trip = format_duration(round_trip(ranked.specs().find(is_early)?, 2));
     Some(format!("followers may suspect a healthy leader. Raise `cluster.suspect-after` above {round_trip}."))
 }
 
@@ -218,7 +227,7 @@ fn early_retries(ranked: &Ranked<'_>) -> Option<String> {
     let is_early = |variant: &usize| {
         let spec = &ranked.specs[*variant];
         let millis =
-            (round_trip(spec).as_secs_f64() * 1e3).max(ranked.variants.mean("service p50", *variant));
+            (round_trip(spec, 1).as_secs_f64() * 1e3).max(ranked.variants.mean("service p50", *variant));
         shortest_retry(spec).is_some_and(|retry| retry.as_secs_f64() * 1e3 < millis)
     };
     let text = "clients retry before an answer can arrive. Raise `workload.retry-after`.";
@@ -248,8 +257,8 @@ fn free_reads(ranked: &Ranked<'_>) -> Option<String> {
     let compare_storage =
         ranked.differ_in(|spec| spec.engine.clone()) || ranked.differ_in(|spec| spec.world.disk);
     let reads = |spec: &RunSpec| spec.workloads.iter().any(|it| it.mix.get + it.mix.scan > 0.0);
-    (compare_storage && ranked.specs().any(reads) && ranked.highest("read amplification") == 0.0).then(|| {
-        "no read reached a disk. To change that, preload more data than `disk.page-cache` and `engine.cache` hold."
+    (compare_storage && ranked.specs().any(reads) && ranked.highest("read amplification") < RARE_READS).then(|| {
+        "hardly any read reached a disk. To change that, preload more data than `disk.page-cache` and `engine.cache` hold."
             .to_owned()
     })
 }

@@ -22,8 +22,8 @@ use crate::scenario::Scenario;
 use crate::scenario::places::FirstLeader;
 use crate::spec::{Place, RunSpec};
 
-/// A node far from the others may lose an election that it began. Each further attempt has other numbers.
-const ATTEMPTS: usize = 16;
+/// Nodes close to each other may agree before they hear from a distant one. It then starts earlier than they do.
+const HEAD_STARTS_MS: [u64; 8] = [0, 25, 50, 100, 200, 400, 800, 1600];
 /// The lengths of probes. A longer one follows if no node leads yet.
 const PROBES: [Duration; 4] =
     [Duration::from_secs(1), Duration::from_secs(4), Duration::from_secs(16), Duration::from_secs(64)];
@@ -55,21 +55,24 @@ impl Scenario {
         }));
         // Consecutive seeds take the places in turn, so that few seeds cover them evenly.
         let wanted = allowed[(listed.seed.0 % allowed.len() as u64) as usize].clone();
-        for attempt in 0..ATTEMPTS {
-            if attempt % 2 == 0 {
-                places[..electable].shuffle(rng);
+        places[..electable].shuffle(rng);
+        for head_start in HEAD_STARTS_MS.map(Duration::from_millis) {
+            listed.settings.head_start = (!head_start.is_zero()).then_some((wanted.listed_as, head_start));
+            // The first probe shows which number leads, and the second whether it does so in the wanted place.
+            for _ in 0..2 {
+                let spec = renumbered(&listed, &places);
+                let Some(leader) = first_leader(&spec).filter(|leader| leader.slot() < electable) else {
+                    return spec;
+                };
+                let slot = places.iter().position(|place| *place == wanted).expect("each place has a number");
+                if slot == leader.slot() {
+                    return spec;
+                }
+                places.swap(slot, leader.slot());
             }
-            let spec = renumbered(&listed, &places);
-            let Some(leader) = first_leader(&spec).filter(|leader| leader.slot() < electable) else {
-                return spec;
-            };
-            let slot = places.iter().position(|place| *place == wanted).expect("each place has a number");
-            if slot == leader.slot() {
-                return spec;
-            }
-            places.swap(slot, leader.slot());
         }
         // The protocol avoids that place. A comparison shows where its leaders were.
+        listed.settings.head_start = None;
         renumbered(&listed, &places)
     }
 }
@@ -110,6 +113,7 @@ fn renumbered(listed: &RunSpec, places: &[Place]) -> RunSpec {
         }
     }
     spec.zones.iter_mut().flatten().for_each(renumber);
+    spec.settings.head_start.iter_mut().for_each(|(node, _)| renumber(node));
     spec.settings.node_disks.iter_mut().for_each(|(node, _)| renumber(node));
     spec.fault_details.values_mut().flat_map(|details| &mut details.among).flatten().for_each(renumber);
     for fault in spec.faults_mut() {

@@ -205,6 +205,7 @@ fn world(spec: &RunSpec) -> Vec<RunSpec> {
     let mut reductions: Vec<RunSpec> = nets.map(|net| changed(spec, |spec| spec.world.net = net)).into();
     reductions.extend(ideal_disk(&spec.world.disk).map(|disk| changed(spec, |spec| spec.world.disk = disk)));
     reductions.push(changed(spec, |spec| spec.settings.node_disks.clear()));
+    reductions.push(changed(spec, |spec| spec.settings.head_start = None));
     reductions.push(changed(spec, |spec| (spec.zones, spec.world.links) = (Vec::new(), Vec::new())));
     reductions.push(changed(spec, |spec| spec.world.clock_skew = Duration::ZERO));
     reductions.push(changed(spec, |spec| spec.world.clock_drift_ppm = 0));

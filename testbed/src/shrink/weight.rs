@@ -119,6 +119,7 @@ fn world(spec: &RunSpec) -> u64 {
     let irregular = irregular_net(&world.net)
         + irregular_disk(&world.disk)
         + spec.settings.node_disks.len() as u64
+        + u64::from(spec.settings.head_start.is_some())
         + world.links.len() as u64
         + u64::from(!world.clock_skew.is_zero())
         + u64::from(world.clock_drift_ppm > 0)
