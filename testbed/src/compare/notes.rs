@@ -1,6 +1,5 @@
 //! The differences between variants that a comparison cannot remove. Each is told beside the metrics that it affects.
 
-use std::collections::BTreeSet;
 use std::fmt;
 use std::time::Duration;
 
@@ -136,7 +135,9 @@ fn leader_places(ranked: &Ranked<'_>) -> Option<String> {
     // Variants that lie in other zones must have their leaders elsewhere.
     let places = |variant: &usize| {
         let places = ranked.specs[*variant].places.iter();
-        BTreeSet::from_iter(places.map(|place| place.zone.as_deref().ok_or(place.listed_as)))
+        let mut places = Vec::from_iter(places.map(|place| place.zone.as_deref().ok_or(place.listed_as)));
+        places.sort();
+        places
     };
     let are_apart = |one: &usize, other: &usize| {
         places(one) == places(other) && ranked.variants.are_led_apart(*one, *other)

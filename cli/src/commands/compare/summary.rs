@@ -33,7 +33,7 @@ pub(super) fn text(comparison: &Comparison<'_>, out: OutputStream, term: &Termin
         parts.extend(differences(comparison, folder));
     }
     if variants.names.len() > 1 && !variants.outcomes[0].is_empty() {
-        let notes = conclusion.notes.iter().map(|note| hanging("  ", &note.to_string(), 2) + "\n");
+        let notes = conclusion.notes.iter().map(|note| hanging("", &note.to_string(), 2) + "\n");
         parts.push(format!(
             "{}\n{}",
             term.paint(out, Style::Bold, claims(&conclusion)),
