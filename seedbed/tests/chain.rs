@@ -25,9 +25,11 @@ const RESEND_AFTER: Duration = Duration::from_millis(200);
 /// The most entries in one message.
 const BATCH: usize = 64;
 
+pub(crate) type Sizing = fn(&Message) -> usize;
+
 thread_local! {
     /// The wire size of a message. A test of false sizes replaces it.
-    pub(crate) static SIZING: Cell<fn(&Message) -> usize> = const { Cell::new(serialized_size) };
+    pub(crate) static SIZING: Cell<Sizing> = const { Cell::new(serialized_size) };
 }
 
 /// The registry entry, named `chain`.

@@ -217,7 +217,7 @@ fn protocol_with_false_sizes_has_no_rank_where_bytes_count() {
     let limited = "net.bandwidth = '4Mbit'";
     assert_eq!(conclude("4KiB", limited).unranked, [""; 0]);
     // The default size exceeds the payload of a tiny value, and a constant is no default.
-    let cases: [(fn(&chain::Message) -> usize, _); 2] = [(size_of_val, "1B"), (|_| 100, "4KiB")];
+    let cases: [(chain::Sizing, _); 2] = [(size_of_val, "1B"), (|_| 100, "4KiB")];
     for (sizing, size) in cases {
         chain::SIZING.set(sizing);
         assert_eq!(conclude(size, limited).unranked, ["chain"], "{size}");
@@ -227,5 +227,18 @@ fn protocol_with_false_sizes_has_no_rank_where_bytes_count() {
             "{}",
             free.sentence
         );
+    }
+}
+
+#[test]
+fn template_suspects_its_leader_as_late_as_the_built_in_raft() {
+    let crash = "budget.time = '8s'\nfault = [{ kind = 'crash', at = '4s', target = '@leader', restart-after = '3s' }]";
+    let text = |it| {
+        scenario(it, 3, "rate = 100", crash).replace("clients = 12", "clients = 12, suspect-after = '700ms'")
+    };
+    let (variants, _) = compare(&["raft", "template"].map(|it| (it, text(it))), 0..4);
+    for variant in 0..2 {
+        let outage = variants.fault_costs(variant)[0].outage_ms.mean;
+        assert!((650.0..2000.0).contains(&outage), "{}: {outage} ms", variants.names[variant]);
     }
 }

@@ -107,7 +107,7 @@ fn explore(epochs: u64, writes: u8, bug: Option<Bug>) -> Outcome {
     let bounds = Bounds { epochs: Some(epochs), writes, ..Bounds::default() };
     let exploration = Exploration {
         protocol: "short-raft".to_owned(),
-        options: Default::default(),
+        options: serde_json::json!({}),
         bugs: Bugs(bug),
         bounds,
     };

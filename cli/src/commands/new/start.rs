@@ -53,7 +53,7 @@ static PROGRAM: Template = template!("one-value", &[], "src/service.rs");
 static PROTOCOL: Template = Template {
     dependencies: "serde = { version = \"1\", features = [\"derive\"] }\n",
     profile: PROTOCOL_PROFILE,
-    ..template!("short-raft", &["built-in"], "src/raft.rs")
+    ..template!("short-raft", &["built-in"], "src/options.rs", "src/raft.rs")
 };
 static WORKLOAD: Template = template!("ticket-office", &[], "src/model.rs", "src/office.rs");
 

@@ -1,5 +1,6 @@
 //! The registry entry and the tests for the protocol in `raft.rs`.
 
+mod options;
 mod raft;
 
 use std::sync::LazyLock;

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
-use std::time::Duration;
 
 use seedbed::contract::{Bug, Cluster, Entry, Epoch, Index, Mark, NodeId, Payload, Rejection, Role};
 use seedbed::host::small::{Out, Protocol, serialized_size};
 use serde::Serialize;
+
+use super::options::Options;
 
 /// A planted bug of this crate. `--bug leader-commits-alone` turns it on.
 pub(crate) static LEADER_COMMITS_ALONE: LazyLock<Bug> = LazyLock::new(|| {
@@ -16,7 +17,7 @@ pub(crate) static LEADER_COMMITS_ALONE: LazyLock<Bug> = LazyLock::new(|| {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Raft {
-    cluster: Cluster<()>,
+    cluster: Cluster<Options>,
     term: Epoch,
     vote: Option<NodeId>,
     role: Role,
@@ -42,12 +43,12 @@ enum Body {
 
 impl Protocol for Raft {
     const NAME: &'static str = "short-raft";
-    type Options = ();
+    type Options = Options;
     type Message = Message;
     type Timer = ();
     type State = (Epoch, Option<NodeId>);
 
-    fn start(cluster: &Cluster<()>, (term, vote): Self::State, out: &mut Out<Self>) -> Self {
+    fn start(cluster: &Cluster<Options>, (term, vote): Self::State, out: &mut Out<Self>) -> Self {
         let (cluster, role) = (cluster.clone(), Role::Follower);
         let raft =
             Self { cluster, term, vote, role, leader: None, votes: BTreeSet::new(), peers: BTreeMap::new() };
@@ -153,8 +154,9 @@ impl Raft {
 
     /// Resets the election timer, or the leader's heartbeat timer.
     fn reset_timer(&self, out: &mut Out<Self>) {
-        let (min, max) = if self.role == Role::Leader { (50, 50) } else { (150, 300) };
-        out.set_timer((), Duration::from_millis(min)..=Duration::from_millis(max));
+        let timeout = self.cluster.options.election_timeout();
+        let heartbeat = *timeout.start() / 3;
+        out.set_timer((), if self.role == Role::Leader { heartbeat..=heartbeat } else { timeout });
     }
 
     fn send(&self, to: NodeId, body: Body, out: &mut Out<Self>) {
