@@ -165,6 +165,16 @@ fn regions_get_a_warm_up_for_their_election_and_show_their_leaders() {
     let careless = "--set cluster.suspect-after=130ms --set workload.retry-after=100ms --set cluster.first-leader=any \
                     --set budget.warm-up=1ms";
     let careless = notes(&dir.line(&format!("{line} {careless}")).exits(0).json());
+    let leaderless =
+        "--vary cluster.protocol=abd,solo --set cluster.first-leader=n1 --set workload.mix={put=1}";
+    let leaderless =
+        dir.line(&format!("compare wan.toml {leaderless} --set workload.rate=30 --seeds 0..2 --json"));
+    assert!(leaderless.err.contains("Leaders of solo: ireland 100 %."), "{}", leaderless.err);
+    let leaderless = notes(&leaderless.json());
+    assert!(
+        leaderless.contains("`resend-after` above 136ms") && leaderless.contains("free client"),
+        "{leaderless}"
+    );
     for part in ["different places", "suspect-after` above 136ms", "workload.retry-after", "budget.warm-up"] {
         assert!(careless.contains(part), "`{part}` is missing in:\n{careless}");
     }

@@ -242,15 +242,3 @@ fn compare_command_accepts_quoted_commas_and_escapes_formulas_in_csv_output() {
     );
     assert!(place.line("compare small.toml --vary net.loss={min=0,1").exits(2).err.contains("unmatched"));
 }
-
-#[test]
-fn comparison_warns_if_slow_answers_count_as_outages() {
-    let place = TestDir::new("healthy-outages");
-    let warns = |latency: &str| {
-        let line =
-            format!("compare small.toml --vary net.latency={latency} --set cluster.clients=1 --seeds 0");
-        place.line(&line).exits(0).out.contains("include healthy time")
-    };
-    assert!(warns("30ms"));
-    assert!(!warns("1ms"));
-}

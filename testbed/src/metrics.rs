@@ -29,7 +29,7 @@ struct Precondition {
 }
 
 const LEADER: Precondition =
-    Precondition { about: "a protocol with a leader", holds: Measurements::had_leader };
+    Precondition { about: "a protocol that elects a leader", holds: Measurements::had_leader };
 
 const TRUE_SIZES: Precondition = Precondition {
     about: "the true size of each message, from the protocol's `wire_size`",

@@ -192,7 +192,11 @@ impl Variants {
             let figures = format!("{} against {} {unit}", means(best), means(beaten));
             let doubt = match unclear.is_empty() {
                 true => String::new(),
-                false => format!("; {} not clearly worse", self.subject(unclear, "is", "are")),
+                false => format!(
+                    "; {} not clearly worse at {}",
+                    self.subject(unclear, "is", "are"),
+                    means(unclear)
+                ),
             };
             format!("{name} ({}{doubt})", figures.trim_end())
         };
@@ -341,7 +345,7 @@ mod tests {
         assert_eq!(with([2.0, 9.0, 250.0]).conclude(&[RESPONSE], false).best["response p50"], ["fast"]);
         assert_eq!(
             with([1.0, 1.0, 7.0]).conclude(&[RESPONSE], false).sentence,
-            "fast is best in response p50 (1.00 against 5.00 ms; noisy is not clearly worse)."
+            "fast is best in response p50 (1.00 against 5.00 ms; noisy is not clearly worse at 3.00)."
         );
     }
 

@@ -6,6 +6,7 @@ use std::time::Duration;
 use contract::{Address, Channel};
 use run::RunSpec;
 use serde::Serialize;
+use serde_json::Value;
 use sim::config::{Latency, LinkRule};
 
 use super::Variants;
@@ -18,6 +19,7 @@ use crate::units::{format_duration, parse_duration};
 
 const SPEED: &[&str] = &["throughput", "dropped", "response p50", "service p50"];
 const TAIL: &[&str] = &["response p99", "service p99"];
+const QUEUED: &[&str] = &["throughput", "dropped", "response p50", "response p99"];
 const OUTAGE: &[&str] = &["longest outage", "total outage"];
 const RECOVERY: &[&str] = &["elections", "catch-up"];
 const TRAFFIC: &[&str] = &["messages per operation", "bytes per operation"];
@@ -29,6 +31,9 @@ const KEY_BYTES: usize = 10;
 
 /// Fewer disk reads for each operation come from restarts.
 const RARE_READS: f64 = 0.02;
+
+/// If clients are busy for this share of their time, as many operations find their client busy.
+const BUSY_SHARE: f64 = 0.25;
 
 /// The metrics that each cause affects, and its sentence if it applies.
 type Cause = (&'static [&'static [&'static str]], fn(&Ranked<'_>) -> Option<String>);
@@ -43,6 +48,8 @@ const CAUSES: &[Cause] = &[
     (&[OUTAGE, RECOVERY], further_timers),
     (&[SPEED, TAIL, OUTAGE, RECOVERY, TRAFFIC], early_suspicion),
     (&[SPEED, TAIL, TRAFFIC], early_retries),
+    (&[SPEED, TAIL, TRAFFIC], early_resends),
+    (&[QUEUED], busy_clients),
     (&[SPEED, TAIL, OUTAGE, RECOVERY], late_election),
     (&[OUTAGE], outage_threshold),
     (&[SPEED, TAIL], free_reads),
@@ -145,7 +152,7 @@ fn leader_places(ranked: &Ranked<'_>) -> Option<String> {
     let all = &ranked.indices;
     all.iter()
         .any(|one| all.iter().any(|other| are_apart(one, other)))
-        .then(|| "the leaders were in different places, because each protocol chooses its own.".to_owned())
+        .then(|| "the leaders were in different places, as listed above.".to_owned())
 }
 
 fn log_in_memory(ranked: &Ranked<'_>) -> Option<String> {
@@ -157,7 +164,7 @@ fn log_in_memory(ranked: &Ranked<'_>) -> Option<String> {
 
 fn uncounted_packets(ranked: &Ranked<'_>) -> Option<String> {
     let names = ranked.only(is_on_streams)?;
-    Some(format!("the streams of {names} order and resend messages, and their own packets are not counted."))
+    Some(format!("the acks and retransmissions of streams are not counted, which favours {names}."))
 }
 
 fn retransmission(ranked: &Ranked<'_>) -> Option<String> {
@@ -180,9 +187,16 @@ fn lost_requests(ranked: &Ranked<'_>) -> Option<String> {
 }
 
 fn spread_of_timeouts(ranked: &Ranked<'_>) -> Option<String> {
-    let protocols = ranked.protocols().into_iter();
-    let times =
-        grouped(protocols.filter_map(|(it, spec)| Some((suspicion_text(spec)?, it.named.name.to_owned()))));
+    let has_elections = |name: &str| {
+        let mut of_protocol = ranked.indices.iter().filter(|it| ranked.specs[**it].system.name == name);
+        of_protocol.any(|variant| ranked.variants.mean("elections", *variant) > 0.0)
+    };
+    let time = |(protocol, spec): (&Protocol, &RunSpec)| {
+        let name = protocol.named.name;
+        let unknown = || has_elections(name).then(|| "a time that `suspect-after` does not set".to_owned());
+        Some((suspicion_text(spec).or_else(unknown)?, name.to_owned()))
+    };
+    let times = grouped(ranked.protocols().into_iter().filter_map(time));
     let each = Vec::from_iter(times.iter().map(|(time, names)| format!("after {time} in {}", listed(names))));
     (ranked.compare_failovers() && each.len() > 1)
         .then(|| format!("followers suspect their leader {}.", each.join(", but ")))
@@ -233,6 +247,38 @@ fn early_retries(ranked: &Ranked<'_>) -> Option<String> {
     };
     let text = "clients retry before an answer can arrive. Raise `workload.retry-after`.";
     ranked.indices.iter().any(is_early).then(|| text.to_owned())
+}
+
+/// A protocol without a leader has timers that `suspect-after` does not raise.
+fn early_resends(ranked: &Ranked<'_>) -> Option<String> {
+    ranked.protocols().into_iter().filter(|(_, spec)| suspicion(spec).is_none()).find_map(|(protocol, spec)| {
+        let round_trip = round_trip(spec, 2);
+        let is_early = |value: &Value| {
+            let shortest = value.get(0).unwrap_or(value);
+            parse_duration(&option_text(shortest)).is_ok_and(|timer| timer < round_trip)
+        };
+        let options = (protocol.options.completed)(&spec.system.options);
+        let (option, _) = options.iter().find(|(_, value)| is_early(value))?;
+        let name = protocol.named.name;
+        let round_trip = format_duration(round_trip);
+        Some(format!("{name} may resend before an answer can arrive. Raise its option `{option}` above {round_trip}."))
+    })
+}
+
+fn busy_clients(ranked: &Ranked<'_>) -> Option<String> {
+    // By Little's law, so many operations are in flight.
+    let is_busy = |variant: &&usize| {
+        let mean = |metric| ranked.variants.mean(metric, **variant);
+        let in_flight = mean("throughput") * mean("service p50") / 1e3;
+        in_flight >= BUSY_SHARE * f64::from(ranked.specs[**variant].world.clients)
+    };
+    let names = ranked.variants.names_of(&Vec::from_iter(ranked.indices.iter().filter(is_busy).copied()));
+    (!names.is_empty()).then(|| {
+        format!(
+            "with {}, operations wait for a free client. More `cluster.clients` may change that.",
+            listed(&names)
+        )
+    })
 }
 
 fn late_election(ranked: &Ranked<'_>) -> Option<String> {

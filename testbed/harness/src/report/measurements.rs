@@ -47,7 +47,7 @@ impl Measurements {
         &self.spec
     }
 
-    /// Whether any node has been a leader, even during the warm-up.
+    /// Whether any node has been elected, even during the warm-up.
     pub fn had_leader(&self) -> bool {
         self.until.seen.elections > 0
     }

@@ -43,6 +43,10 @@ impl<R: Replica> Observer<R> for Watch<R> {
             let state = &mut *self.state.borrow_mut();
             self.set_applied(state, node, applied.index);
             state.views[node.slot()] = *view;
+            // A fixed primary leads without an election.
+            if view.role == Role::Leader {
+                state.elections.push((self.now(), node));
+            }
             state.milestones[node.slot()].add(self.now(), Milestone::Restart(*view, applied.index));
             let loss = state.loss_detectors[node.slot()].started(node, view, recovered);
             self.cover(|replicas| replicas.started(node, view, loss.is_some()));
