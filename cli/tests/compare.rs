@@ -216,3 +216,35 @@ fn overflow_pages_are_named_where_they_decide_the_space() {
     assert_eq!(notes_at("900B"), "");
     assert!(notes_at("1KiB").contains("a page of its own"), "{}", notes_at("1KiB"));
 }
+
+/// The slow server is paused for 300 ms. The fast one is paused for two seconds.
+const PAUSES: &str = "name = 'pauses'\ncluster = { nodes = 1, protocol = 'solo', clients = 20 }\n\
+    workload = [{ rate = 100, timeout = '4s' }]\nbudget.warm-up = '500ms'\n\
+    fault = [{ name = 'gc', kind = 'pause', at = '2s', for = '300ms', target = 'n1' }]\n\
+    compare = { metrics = ['service p99', 'response p99'], seeds = 4 }\n\
+    row = [{ name = 'slow', set.net.latency = '10ms' }, { name = 'fast', set.fault.gc.for = '2s' }]";
+
+#[test]
+fn length_of_the_run_reverses_no_winner() {
+    let dir = TestDir::new("compare-length");
+    dir.write("pauses.toml", PAUSES);
+    let at =
+        |length: &str| dir.line(&format!("compare pauses.toml --json --set budget.time={length}")).exits(0);
+    // The run ends during the long pause, whose operations have no answer yet.
+    for short in [at("4s"), at("6s")] {
+        assert_eq!(short.json()["conclusion"]["best"], json!({}), "{}", short.err);
+        assert!(short.err.contains("service p99: slow is ahead with the faults, but fast"), "{}", short.err);
+    }
+    assert_eq!(at("40s").json()["conclusion"]["best"]["service p99"], json!(["fast"]));
+}
+
+#[test]
+fn first_election_decides_no_percentile() {
+    let dir = TestDir::new("compare-early");
+    dir.write("store.toml", format!("{STORE}\ncompare.metrics = ['response p99']"));
+    let line =
+        "compare store.toml --seeds 0..12 --set cluster.nodes=3 --vary cluster.protocol=raft,zab --json";
+    let early = dir.line(&format!("{line} --set budget.warm-up=100ms")).exits(0);
+    assert_eq!(early.json()["conclusion"]["best"], json!({}), "{}", early.err);
+    assert!(early.err.contains("the first election outlasts"), "{}", early.err);
+}

@@ -56,8 +56,17 @@ const PAGE_CACHE: Precondition = Precondition {
     holds: |run| run.spec().settings.page_cache.is_some(),
 };
 
+/// A measure's value. A run may end during an outage, so what is still under way counts too.
 fn value(run: &Measurements, measure: &str) -> f64 {
-    run.value(measure).expect("a metric should be made of known measures")
+    let known = |measure| run.value(measure).expect("a metric should be made of known measures");
+    match measure {
+        "latency-p50-ms" => run.service_percentile(50),
+        "latency-p99-ms" => run.service_percentile(99),
+        "response-p50-ms" => run.response_percentile(50),
+        "response-p99-ms" => run.response_percentile(99),
+        "elections" if known("leaders") == 0.0 => known(measure) + 1.0,
+        _ => known(measure),
+    }
 }
 
 const fn cost(

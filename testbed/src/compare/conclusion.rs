@@ -94,8 +94,6 @@ impl Conclusion {
 impl Variants {
     /// Concludes from the metrics at these indices. `are_loads` says that the variants are rising rates of operations.
     pub fn conclude(&self, metrics: &[usize], are_loads: bool) -> Conclusion {
-        let metrics =
-            &Vec::from_iter(metrics.iter().copied().filter(|it| METRICS[*it].why_unranked().is_none()));
         let ranked = self.ranked();
         let (unranked, warnings) = (0..self.names.len())
             .filter_map(|variant| Some((self.names[variant].clone(), self.why_unranked(variant)?)))
@@ -107,8 +105,17 @@ impl Variants {
             conclusion.claims = vec![claim];
             return conclusion.with_sentence();
         }
-        let rankings =
+        let mut metrics =
+            Vec::from_iter(metrics.iter().copied().filter(|it| self.why_no_winner(*it).is_none()));
+        let mut rankings =
             Vec::from_iter(metrics.iter().filter_map(|it| Some((*it, self.ranking(*it, &ranked)?))));
+        let mut trade_offs = Vec::new();
+        rankings.retain(|(metric, ranking)| {
+            let Some(sentence) = self.trade_off(*metric, ranking) else { return true };
+            trade_offs.push(sentence);
+            metrics.retain(|other| other != metric);
+            false
+        });
         for (metric, Ranking { best, unclear, .. }) in &rankings {
             let leading =
                 Vec::from_iter(ranked.iter().copied().filter(|it| best.contains(it) || unclear.contains(it)));
@@ -121,7 +128,8 @@ impl Variants {
             _ if self.outcomes[0].len() < 2 => {
                 vec!["One seed cannot tell a difference from noise.".to_owned()]
             }
-            _ => [self.wins(&rankings), self.ties(metrics, &rankings, &ranked)].concat(),
+            _ if rankings.is_empty() && !trade_offs.is_empty() => trade_offs,
+            _ => [self.wins(&rankings), trade_offs, self.ties(&metrics, &rankings, &ranked)].concat(),
         };
         conclusion.with_sentence()
     }
@@ -138,7 +146,9 @@ impl Variants {
         let names = others.remove(subject).values;
         let group = |(cells, set): (Vec<usize>, Vec<String>)| {
             let outcomes = cells.iter().map(|cell| self.outcomes[*cell].clone()).collect();
-            let line = Self { needs_answers: self.needs_answers, ..Self::new(names.clone(), outcomes) };
+            let facts = cells.iter().map(|cell| self.facts[*cell].clone()).collect();
+            let line =
+                Self { needs_answers: self.needs_answers, facts, ..Self::new(names.clone(), outcomes) };
             let Conclusion { best, claims, .. } = line.conclude(metrics, false);
             Group { set, best, claims }
         };
@@ -182,6 +192,17 @@ impl Variants {
                  and response times may grow with the length of the run."
             )
         })
+    }
+
+    /// The sentence about a metric in which a winner owes its place to the length of the run.
+    fn trade_off(&self, metric: usize, Ranking { best, beaten, .. }: &Ranking) -> Option<String> {
+        let mut pairs = best.iter().flat_map(|winner| beaten.iter().map(move |loser| (*winner, *loser)));
+        let (winner, loser) =
+            pairs.find(|(winner, loser)| self.is_worse_when_calm(metric, *winner, *loser))?;
+        Some(format!(
+            "The run's length decides on {}: {} is ahead with the faults, but {} before them.",
+            METRICS[metric].name, self.names[winner], self.names[loser]
+        ))
     }
 
     /// One sentence for each set of winners.
@@ -337,6 +358,15 @@ mod tests {
         let metric = Metric::index("longest without leader").expect("the metric should be in the table");
         let sentence = variants(&[("a", [100.0; 3]), ("b", [900.0; 3])]).conclude(&[metric], false).sentence;
         assert_eq!(sentence, "No variant is clearly better by a tenth.");
+    }
+
+    #[test]
+    fn variant_close_to_a_beaten_one_is_not_called_best() {
+        let all = variants(&[("a", [100.0; 3]), ("b", [108.0; 3]), ("c", [116.0; 3])]);
+        assert_eq!(
+            all.conclude(&[RESPONSE], false).sentence,
+            "a is best in response p50 (100 against 116 ms; b is not clearly worse at 108)."
+        );
     }
 
     #[test]

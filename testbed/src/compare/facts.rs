@@ -7,6 +7,7 @@ use contract::Time;
 use run::RunResult;
 use serde::{Deserialize, Serialize};
 
+use crate::metrics::METRICS;
 use crate::plan::{is_of_swarm, origin};
 
 /// The facts of one run after its warm-up. Its times count from the start of the load.
@@ -24,6 +25,8 @@ pub struct RunFacts {
     pub(super) leaders: BTreeMap<String, Duration>,
     pub(super) includes_first_election: bool,
     pub(super) has_lost_messages: bool,
+    /// Each metric before the first fault. Empty if faults recur, or none struck.
+    pub(super) calm: Vec<Option<f64>>,
 }
 
 /// One occurrence of a fault that the scenario lists.
@@ -48,6 +51,8 @@ impl RunFacts {
             *leaders.entry(place.zone.unwrap_or_else(|| place.listed_as.to_string())).or_default() += length;
         }
         let waits = measurements.waits().map(|(from, until)| (run.spec_time(from), run.spec_time(until)));
+        let calm = measurements.before_faults();
+        let finite = |value: f64| value.is_finite().then_some(value);
         Self {
             is_violation: run.ending.violation().is_some(),
             window: (run.spec_time(measurements.start()), run.spec_time(measurements.end())),
@@ -57,6 +62,7 @@ impl RunFacts {
             leaders,
             includes_first_election: measurements.includes_first_election(),
             has_lost_messages: measurements.value("messages-lost").is_some_and(|lost| lost > 0.0),
+            calm: calm.iter().flat_map(|calm| METRICS.iter().map(|metric| finite(metric.of(calm)))).collect(),
         }
     }
 

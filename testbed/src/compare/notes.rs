@@ -287,7 +287,7 @@ fn late_election(ranked: &Ranked<'_>) -> Option<String> {
     let names = ranked.variants.names_of(&Vec::from_iter(ranked.indices.iter().filter(is_late).copied()));
     (!names.is_empty()).then(|| {
         format!(
-            "some runs of {} had no leader before the warm-up ended. Raise `budget.warm-up`.",
+            "some runs of {} measure the wait for their first leader. Raise `budget.warm-up`.",
             listed(&names)
         )
     })

@@ -6,6 +6,10 @@ use crate::metrics::{METRICS, Metric};
 /// A smaller share of the larger mean is no difference to speak of, however many seeds confirm it.
 const MARGIN: f64 = 0.1;
 
+/// The metrics that a wait for the first leader distorts.
+const OF_SERVICE: [&str; 6] =
+    ["throughput", "dropped", "response p50", "response p99", "service p50", "service p99"];
+
 /// The [measured](Outcome::measured) outcomes of some variants, each with the same seeds in the same order.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -22,7 +26,7 @@ pub struct Variants {
 
 /// The variants that have a value of one metric, by their indices. The first list is not empty, nor is the last.
 pub(super) struct Ranking {
-    /// The one with the best mean, and those whose means are close to it.
+    /// The one with the best mean, and those whose means are close to it and far from the beaten ones.
     pub(super) best: Vec<usize>,
     /// Those with a worse mean, which noise may explain.
     pub(super) unclear: Vec<usize>,
@@ -55,7 +59,30 @@ impl Variants {
     pub fn differ(&self, metric: usize, variant: usize, other: usize) -> bool {
         let paired = self.difference(metric, variant, other).paired;
         let is_clear = paired.mean.abs() - paired.half_width > self.margin(metric, variant, other);
-        is_clear && METRICS[metric].why_unranked().is_none()
+        is_clear && self.why_no_winner(metric).is_none()
+    }
+
+    /// The reason why no variant can be best in a metric. `None` if one can.
+    pub fn why_no_winner(&self, metric: usize) -> Option<&'static str> {
+        // A rare late election only adds noise.
+        let waits_for_leader = |variant: &usize| {
+            let runs = &self.facts[*variant];
+            3 * runs.iter().filter(|run| run.includes_first_election).count() > runs.len()
+        };
+        let is_distorted =
+            OF_SERVICE.contains(&METRICS[metric].name) && self.ranked().iter().any(waits_for_leader);
+        let early = is_distorted.then_some("the first election outlasts `budget.warm-up`");
+        METRICS[metric].why_unranked().or(early)
+    }
+
+    /// Whether the second variant is the better one before the first fault. The faults' share of the run then decides
+    /// between the two, and so does the run's length.
+    pub(super) fn is_worse_when_calm(&self, metric: usize, variant: usize, other: usize) -> bool {
+        let [own, others] = [variant, other].map(|variant| {
+            Estimate::of(self.facts[variant].iter().filter_map(|run| *run.calm.get(metric)?)).mean
+        });
+        let loss = if METRICS[metric].is_gain { others - own } else { own - others };
+        loss > (MARGIN * own.max(others)).max(METRICS[metric].floor)
     }
 
     /// Whether some ranked variant has a value that matters.
@@ -106,7 +133,12 @@ impl Variants {
         // Noise can hide a variant's difference. It is still beaten if its mean is as bad as a beaten one's.
         let limit = clearly_worse.map(|variant| cost(&variant)).reduce(f64::min)?;
         let (leading, beaten): (Vec<_>, Vec<_>) = known.partition(|variant| cost(variant) < limit);
-        let (unclear, best) = leading.iter().partition(|variant| self.lie_apart(metric, **variant, first));
+        // A variant may be close to the best one and to a beaten one. It has then beaten nobody.
+        let has_won = |variant: &usize| {
+            let is_ahead = beaten.iter().all(|other| self.lie_apart(metric, *variant, *other));
+            *variant == first || (is_ahead && !self.lie_apart(metric, *variant, first))
+        };
+        let (best, unclear) = leading.iter().copied().partition(has_won);
         // Some seeds may lack the metric. Then the paired difference can be clear although the means are equal.
         (!leading.is_empty()).then_some(Ranking { best, unclear, beaten })
     }

@@ -1,6 +1,6 @@
 //! The text of a comparison.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 
 use testbed::compare::{Conclusion, Estimate, FaultCost};
@@ -113,10 +113,16 @@ fn means(comparison: &Comparison<'_>) -> String {
             text +=
                 &(hanging("  ", &format!("The metric `{}` needs {need}.", METRICS[metric].name), 2) + "\n");
         }
-        if let Some(why) = METRICS[metric].why_unranked() {
-            let sentence = format!("The metric `{}` has no winner, because {why}.", METRICS[metric].name);
-            text += &(hanging("  ", &sentence, 2) + "\n");
+    }
+    let mut by_reason = BTreeMap::<_, Vec<_>>::new();
+    for metric in comparison.metrics() {
+        if let Some(why) = variants.why_no_winner(metric) {
+            by_reason.entry(why).or_default().push(METRICS[metric].name);
         }
+    }
+    for (why, names) in by_reason {
+        text += &(hanging("  ", &format!("There is no winner in {}, because {why}.", names.join(", ")), 2)
+            + "\n");
     }
     text
 }

@@ -78,6 +78,8 @@ pub struct Harness<M> {
     reached: Rc<Cell<Time>>,
     /// The sample at the end of the warm-up.
     warm: Option<Sample>,
+    /// The sample at the first fault after the warm-up, unless faults recur.
+    calm_until: Option<Box<Sample>>,
     /// The sample at the start of the overtime, which measurements leave out.
     loaded: Option<Sample>,
 }
@@ -163,6 +165,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             stop_at: stop_at.unwrap_or(Time::FAR),
             reached,
             warm: None,
+            calm_until: None,
             loaded: None,
         }
     }
@@ -307,6 +310,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let interest = self.coverage.interest();
         let measured_from = self.spec.measured_from();
         let has_slow_events = system.profile().has_slow_events;
+        let mut awaits_first_fault = !self.spec.has_recurring_faults();
         let mut events = 0;
         let mut until = self.spec.until.min(liveness::earliest_end(&self.spec));
         loop {
@@ -372,6 +376,10 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                             |nemesis: &Nemesis| (nemesis.faults().len(), world.stats().crashes);
                         let before = fault_counts(nemesis);
                         nemesis.wake(wake, system);
+                        if awaits_first_fault && self.warm.is_some() && fault_counts(nemesis) != before {
+                            awaits_first_fault = false;
+                            self.calm_until = Some(Box::new(sample(spec, world, &records.borrow(), system)));
+                        }
                         if spec.read_back.after_restarts {
                             observe_restarts(spec, world, &mut records.borrow_mut());
                         }

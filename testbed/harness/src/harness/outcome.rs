@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::hash::Hash;
+use std::rc::Rc;
 
 use contract::{ClientId, NodeId, WireSize};
 
@@ -28,7 +29,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         (ending, last_verdict): (Option<Ending>, Option<Ending>),
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
-        let Self { spec, world, records, recorder, judge, keep_disks, warm, mut loaded, .. } = self;
+        let Self { spec, world, records, recorder, judge, keep_disks, warm, calm_until, mut loaded, .. } =
+            self;
         let records = &mut *records.borrow_mut();
         let mut last = sample(&spec, &world, records, &system);
         let profile = system.profile();
@@ -112,8 +114,8 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let invoked = invoked_arrivals(&spec, std::mem::take(&mut records.invoked));
         let violated_at = records.violated_at;
         let load_start = spec.load_start;
-        let log = std::mem::take(&mut records.timings);
-        let measurements = Measurements { spec, log, from, until, elections };
+        let log = Rc::new(std::mem::take(&mut records.timings));
+        let measurements = Measurements { spec, log, from, until, calm_until, elections };
         Ok(RunResult {
             ending,
             report,

@@ -23,7 +23,7 @@ use self::counts::{
 };
 pub(crate) use self::timings::TimingLog;
 use self::window::WINDOW_MEASURES;
-pub(crate) use self::window::Window;
+pub(crate) use self::window::{Window, percentile};
 use self::words::{Compare, NoPredicate, words};
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{Measure, Moment};

@@ -17,11 +17,18 @@ const GROUPS_MIN: usize = 10;
 /// The times of one operation. The durations are in microseconds, and stop at 71 minutes.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Timing {
-    /// From its invocation to its answer. `None` if it had no answer.
-    pub(crate) latency: Option<u32>,
+    /// From its invocation to its end.
+    pub(crate) service: u32,
+    pub(crate) is_answered: bool,
     /// From its scheduled arrival to its end, however it ended.
     pub(crate) response: u32,
     pub(crate) ended_ms: u32,
+}
+
+impl Timing {
+    pub(crate) fn latency(&self) -> Option<u32> {
+        self.is_answered.then_some(self.service)
+    }
 }
 
 /// The timings of a run, in the order in which operations ended.
@@ -55,9 +62,9 @@ impl TimingLog {
     pub(crate) fn end(&mut self, client: ClientId, (invoked, ended): (Time, Time), is_answered: bool) {
         let micros = |duration: Duration| u32::try_from(duration.as_micros()).unwrap_or(u32::MAX);
         let arrived = self.arrivals.get_mut(client.slot()).and_then(Option::take).unwrap_or(invoked);
-        let latency = is_answered.then(|| micros(ended.since(invoked)));
+        let service = micros(ended.since(invoked));
         let ended_ms = u32::try_from(ended.0 / 1_000_000).unwrap_or(u32::MAX);
-        self.timings.push(Timing { latency, response: micros(ended.since(arrived)), ended_ms });
+        self.timings.push(Timing { service, is_answered, response: micros(ended.since(arrived)), ended_ms });
     }
 
     pub(crate) fn add_wait(&mut self, from: Time, until: Time) {
@@ -85,7 +92,7 @@ impl TimingLog {
     }
 
     pub(crate) fn outage_threshold(&self) -> Duration {
-        self.threshold(|timing| timing.latency)
+        self.threshold(Timing::latency)
     }
 
     /// The response time above which an operation is late.

@@ -89,7 +89,7 @@ impl<'a> Window<'a> {
     }
 
     fn latencies(&self) -> Vec<u32> {
-        self.timings().iter().filter_map(|timing| timing.latency).collect()
+        self.timings().iter().filter_map(Timing::latency).collect()
     }
 
     fn responses(&self) -> Vec<u32> {
@@ -110,7 +110,7 @@ fn mean(micros: Vec<u32>) -> f64 {
 }
 
 /// By the nearest rank, in milliseconds.
-fn percentile(mut micros: Vec<u32>, percent: usize) -> f64 {
+pub(crate) fn percentile(mut micros: Vec<u32>, percent: usize) -> f64 {
     let Some(rank) = (micros.len() * percent).div_ceil(100).checked_sub(1) else { return f64::NAN };
     f64::from(*micros.select_nth_unstable(rank).1) / 1e3
 }

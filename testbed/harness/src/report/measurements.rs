@@ -6,15 +6,17 @@ use std::time::Duration;
 
 use contract::{NodeId, Time};
 
-use crate::measure::{self, Claim, Sample, TimingLog, Window};
+use crate::measure::{self, Claim, Sample, TimingLog, Window, percentile};
 use crate::spec::RunSpec;
 
 /// The part of a run after its [warm-up](RunSpec::warm_up). A value is computed only when it is asked for.
 pub struct Measurements {
     pub(crate) spec: Rc<RunSpec>,
-    pub(crate) log: TimingLog,
+    pub(crate) log: Rc<TimingLog>,
     pub(crate) from: Sample,
     pub(crate) until: Sample,
+    /// The sample at the first fault after the warm-up, unless faults recur.
+    pub(crate) calm_until: Option<Box<Sample>>,
     /// For each replica group, when which node became its leader.
     pub(crate) elections: Vec<Vec<(Time, NodeId)>>,
 }
@@ -52,9 +54,63 @@ impl Measurements {
         self.until.seen.elections > 0
     }
 
-    /// Whether the first leader was elected only after the warm-up.
+    /// Whether a measured operation had to wait for the first leader.
     pub fn includes_first_election(&self) -> bool {
-        self.had_leader() && self.from.seen.elections == 0
+        let first = self.elections.first().and_then(|elections| elections.first());
+        let Some((elected, _)) = first else { return false };
+        *elected > self.from.at
+            || self.operations().any(|it| it.service.is_some_and(|service| it.at < *elected + service))
+    }
+
+    /// The part before the first fault. `None` if faults recur, or none struck after the warm-up.
+    pub fn before_faults(&self) -> Option<Self> {
+        Some(Self {
+            spec: Rc::clone(&self.spec),
+            log: Rc::clone(&self.log),
+            from: self.from,
+            until: *self.calm_until.clone()?,
+            calm_until: None,
+            elections: self.elections.clone(),
+        })
+    }
+
+    /// A percentile of the service time of all operations, in milliseconds. One without an answer counts with its wait.
+    /// Otherwise a system would look fast because it is down.
+    pub fn service_percentile(&self, percent: usize) -> f64 {
+        let ended = self.in_window(|window| Vec::from_iter(window.timings().iter().map(|it| it.service)));
+        // Without a long wait at the end, the operations in flight are like the others.
+        let Some(since) = self.until.waiting_since else { return percentile(ended, percent) };
+        let in_flight = self.unfinished().into_iter().take(self.until.operations.open as usize);
+        self.percentile_with(ended, in_flight.map(|arrival| arrival.max(since)), percent)
+    }
+
+    /// The same for the response time.
+    pub fn response_percentile(&self, percent: usize) -> f64 {
+        let ended = self.in_window(|window| Vec::from_iter(window.timings().iter().map(|it| it.response)));
+        self.percentile_with(ended, self.unfinished().into_iter(), percent)
+    }
+
+    /// An open operation has taken only a part of its time, so it may raise a percentile but never lowers it.
+    fn percentile_with(
+        &self,
+        ended: Vec<u32>,
+        open_since: impl Iterator<Item = Time>,
+        percent: usize,
+    ) -> f64 {
+        let waits =
+            open_since.map(|since| u32::try_from(self.until.at.since(since).as_micros()).unwrap_or(u32::MAX));
+        let all = Vec::from_iter(ended.iter().copied().chain(waits));
+        if ended.is_empty() { f64::NAN } else { percentile(ended, percent).max(percentile(all, percent)) }
+    }
+
+    /// The arrivals of the operations that had not ended, oldest first. It takes them to be the latest arrivals.
+    fn unfinished(&self) -> Vec<Time> {
+        if !self.log.is_scheduled() {
+            return Vec::new();
+        }
+        let mut arrivals = Vec::from_iter(self.spec.arrival_times(self.from.at, self.until.at));
+        arrivals.sort_unstable();
+        arrivals.split_off(arrivals.len().min(self.until.ended - self.from.ended))
     }
 
     /// For how long each node was the latest leader of a group, summed over the groups.
@@ -81,7 +137,7 @@ impl Measurements {
         let window = Window { from: &self.from, until: &self.until, log: &self.log, arrivals: &|_, _| 0 };
         window.timings().iter().map(|timing| EndedOperation {
             at: Time(u64::from(timing.ended_ms) * 1_000_000),
-            service: timing.latency.map(|micros| Duration::from_micros(micros.into())),
+            service: timing.latency().map(|micros| Duration::from_micros(micros.into())),
             response: Duration::from_micros(timing.response.into()),
         })
     }

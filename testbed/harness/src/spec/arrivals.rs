@@ -113,15 +113,21 @@ impl RunSpec {
 
     /// How many operations of the run arrive from one moment up to another.
     pub(crate) fn arrivals_between(&self, from: Time, until: Time) -> u64 {
-        let of_client = |me| {
+        self.arrival_times(from, until).count() as u64
+    }
+
+    /// The times of those arrivals, client by client.
+    pub(crate) fn arrival_times(&self, from: Time, until: Time) -> impl Iterator<Item = Time> {
+        let of_client = move |me| {
             let only = self.only.as_ref().map(|only| arrivals_of_client(only, me));
             let first = if self.starts_loaded() { self.preloads_of(me) } else { 0 };
-            let is_invoked =
-                |number: &u64| *number >= first && only.as_ref().is_none_or(|only| only.contains(number));
-            let earlier = Arrivals::new(self, me).times().take_while(|at| *at < until);
-            earlier.zip(0..).filter(|(at, number)| *at >= from && is_invoked(number)).count() as u64
+            let is_invoked = move |number: &u64| {
+                *number >= first && only.as_ref().is_none_or(|only| only.contains(number))
+            };
+            let earlier = Arrivals::new(self, me).times().take_while(move |at| *at < until);
+            earlier.zip(0..).filter(move |(at, number)| *at >= from && is_invoked(number)).map(|(at, _)| at)
         };
-        (1..=self.world.clients).map(ClientId).map(of_client).sum()
+        (1..=self.world.clients).map(ClientId).flat_map(of_client)
     }
 }
 

@@ -243,6 +243,11 @@ impl RunSpec {
         self.schedule.iter().filter_map(ScheduleEntry::fault)
     }
 
+    /// Whether a longer run would have more faults.
+    pub(crate) fn has_recurring_faults(&self) -> bool {
+        self.faults().any(|fault| plan::origin(&fault.name) != fault.name || plan::is_of_swarm(fault))
+    }
+
     /// The faults of the schedule, for changing them.
     pub fn faults_mut(&mut self) -> impl Iterator<Item = &mut PlannedFault> {
         self.schedule.iter_mut().filter_map(ScheduleEntry::fault_mut)
