@@ -248,3 +248,14 @@ fn first_election_decides_no_percentile() {
     assert_eq!(early.json()["conclusion"]["best"], json!({}), "{}", early.err);
     assert!(early.err.contains("the first election outlasts"), "{}", early.err);
 }
+
+#[test]
+fn reads_of_an_lsm_tree_get_a_note_unless_the_run_compacts() {
+    let dir = TestDir::new("compare-cycle");
+    let line = "compare lsm-vs-btree --seeds 0 --json --set budget.time=2s --set workload.keys=4000";
+    let notes_with = |mix| {
+        notes(&dir.line(&format!("{line} --set workload.rate=4000 --set workload.mix={mix}")).exits(0).json())
+    };
+    assert!(notes_with("ycsb-c").contains("whole cycle of compactions"), "{}", notes_with("ycsb-c"));
+    assert_eq!(notes_with("{get=0.1,put=0.9}"), "");
+}

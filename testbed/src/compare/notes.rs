@@ -13,6 +13,7 @@ use super::Variants;
 use super::facts::RunFacts;
 use super::settings::{option_text, suspicion, suspicion_text};
 use super::wording::{figure, grouped, listed};
+use crate::plan::WorkloadPlan;
 use crate::registry::{self, Protocol};
 use crate::report::Availability;
 use crate::units::{format_duration, parse_duration};
@@ -35,6 +36,9 @@ const RARE_READS: f64 = 0.02;
 /// If clients are busy for this share of their time, as many operations find their client busy.
 const BUSY_SHARE: f64 = 0.25;
 
+/// An LSM tree compacts its first level after about so many flushes.
+const CYCLE_FLUSHES: f64 = 4.0;
+
 /// The metrics that each cause affects, and its sentence if it applies.
 type Cause = (&'static [&'static [&'static str]], fn(&Ranked<'_>) -> Option<String>);
 
@@ -55,6 +59,7 @@ const CAUSES: &[Cause] = &[
     (&[SPEED, TAIL], free_reads),
     (&[SPEED, TAIL, SPACE], compression),
     (&[SPACE], overflow_pages),
+    (&[SPEED, TAIL, &["read amplification"]], compaction_cycle),
 ];
 
 /// A fact that a reader of the conclusion must know.
@@ -325,4 +330,22 @@ fn overflow_pages(ranked: &Ranked<'_>) -> Option<String> {
         "the B-tree gives each value of {} bytes or more a page of its own. A larger `engine.page` raises that limit.",
         smallest - KEY_BYTES
     ))
+}
+
+fn compaction_cycle(ranked: &Ranked<'_>) -> Option<String> {
+    let stays_in_cycle = |spec: &RunSpec| {
+        let memtable = registry::engine_memory(&spec.engine).map_or(0, |(memtable, _)| memtable);
+        let bytes_a_second = |it: &WorkloadPlan| {
+            it.rate * (1.0 - it.mix.get - it.mix.scan) * (KEY_BYTES + it.value_size) as f64
+        };
+        let seconds = spec.until.since(spec.measured_from()).as_secs_f64();
+        spec.workloads.iter().map(bytes_a_second).sum::<f64>() * seconds < CYCLE_FLUSHES * memtable as f64
+    };
+    let compare_engines = ranked.differ_in(|spec| spec.engine.clone());
+    let text = "the run writes too little for a whole cycle of compactions. An LSM tree's reads then depend on where the \
+                preload ended, so try other numbers of keys.";
+    (compare_engines
+        && ranked.highest("read amplification") >= RARE_READS
+        && ranked.specs().any(stays_in_cycle))
+    .then(|| text.to_owned())
 }
