@@ -144,12 +144,11 @@ mod tests {
     use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig { rng_seed: "1".parse().expect("a number is a seed"), ..ProptestConfig::default() })]
 
         #[test]
         fn node_map_behaves_like_a_btree_map(steps in prop::collection::vec((0..6, 1u16..12, 0u8..4), 0..60)) {

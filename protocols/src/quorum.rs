@@ -39,7 +39,6 @@ pub(crate) fn quorum_value<T: Copy + Ord>(membership: &Membership, reached: impl
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
-    use proptest::test_runner::RngSeed;
 
     use super::*;
 
@@ -81,7 +80,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+        #![proptest_config(ProptestConfig { rng_seed: "1".parse().expect("a number is a seed"), ..ProptestConfig::default() })]
 
         #[test]
         fn counting_first_finds_the_same_quorums(membership in any_membership(), others in any_nodes(0..10)) {
