@@ -53,6 +53,8 @@ function linesPlot({ title, across, points, logarithmic, series }, [eventAxis, e
   const x = (place) => (100 * place) / Math.max(points.length - 1, 1);
   const y = (value) => top + ((height - top - bottom) * (most - value)) / (most - least);
   const stroke = (place) => ({ class: `curve ${colour(series[place].colour)}`, 'stroke-dasharray': DASHES[place % DASHES.length] });
+  // A missing value breaks the line. A line across an outage would show a latency that no operation had.
+  const step = (value, at, values) => (isShown(value) ? `${isShown(values[at - 1]) ? 'L' : 'M'}${x(at)} ${y(scaled(value))}` : '');
   const every = logarithmic && !hasEvents ? 3 : roundUp(Math.max(points.length / 6, 1));
   const picture = svg('svg', { height, role: 'img', 'aria-label': `${title} by ${across}` },
     (logarithmic ? range(least, most + 1) : [0, most / 2, most]).map((level) => [
@@ -63,10 +65,7 @@ function linesPlot({ title, across, points, logarithmic, series }, [eventAxis, e
     points.map((name, place) => place % every === 0 && svg('text', { x: `${x(place)}%`, y: height - 20, 'text-anchor': 'middle' }, name)),
     svg('text', { x: '50%', y: height - 3, 'text-anchor': 'middle' }, across),
     svg('svg', { viewBox: `0 0 100 ${height}`, preserveAspectRatio: 'none' },
-      series.map(({ values }, place) => svg('polyline', {
-        ...stroke(place),
-        points: values.flatMap((value, at) => (isShown(value) ? [x(at), y(scaled(value))] : [])).join(' '),
-      }))));
+      series.map(({ values }, place) => svg('path', { ...stroke(place), d: values.map(step).join(' ') }))));
   const key = ({ name }, place) =>
     el('span', {}, svg('svg', { width: 28, height: 10, 'aria-hidden': true }, svg('line', { ...stroke(place), x2: 28, y1: 5, y2: 5 })), name);
   const numbers = points.map((name, place) => [name, ...series.map(({ values }) => number(values[place]))]);
