@@ -5,6 +5,7 @@ mod bad_input;
 mod commands;
 mod examples;
 mod faults;
+mod linux;
 mod quotes;
 mod refusals;
 mod services;

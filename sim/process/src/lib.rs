@@ -89,7 +89,7 @@ pub use changes::Changes;
 pub use child::{Child, Input, Output};
 pub use command::{Command, StartError, StopSignal};
 pub use container::{Container, Mount, MountSource, Origin, SharedDisk, SharedVolume};
-pub use files::{DATA, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER, path_of_stored};
+pub use files::{DATA, FolderOrders, HERE, MappedFiles, Project, SDK_FILE, SDK_FOLDER, path_of_stored};
 pub use gap::Gap;
 pub use limits::Excess;
 pub use linux::{LINUX_VERSION, Linux, check_tracing};

@@ -21,7 +21,7 @@ use crate::command::{Command, StartError, StopSignal};
 use crate::container::Container;
 use crate::credentials::{Ids, USER_ID};
 use crate::descriptor::{Description, DescriptorTable, Object};
-use crate::files::{Caller, Entry, MappedFiles, Project, WritePosition};
+use crate::files::{Caller, Entry, FolderOrders, MappedFiles, Project, WritePosition};
 use crate::kernel::Kernel;
 use crate::launch::Launch;
 use crate::limits::{Excess, MEMORY_BYTES};
@@ -104,6 +104,11 @@ impl Linux {
     /// See [`WorldSettings::poll_slack`](sim::config::WorldSettings::poll_slack).
     pub fn set_poll_slack(&self, slack: Duration) {
         self.0.scheduler.set_poll_slack(slack);
+    }
+
+    /// See [`WorldSettings::hashed_folders`](sim::config::WorldSettings::hashed_folders). Only the first call counts.
+    pub fn order_folders(&self, orders: FolderOrders) {
+        self.0.files.orders.get_or_init(|| orders);
     }
 
     /// Lets threads stall by a rule, until [`end_stalls`](Self::end_stalls) gets its `id`. `key` decides its draws.

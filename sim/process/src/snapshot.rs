@@ -2,11 +2,13 @@
 
 use sim::DiskSnapshot;
 
+use crate::files::{FolderKeys, FolderOrders};
 use crate::linux::Linux;
 
 /// The files of an idle machine, on its disk and in its memory.
 pub struct MachineSnapshot {
     volumes: Vec<DiskSnapshot>,
+    folder_keys: FolderKeys,
     /// A file may name a process that has ended, so no new one gets that id.
     last_id: i32,
 }
@@ -27,7 +29,12 @@ impl Linux {
             return None;
         }
         self.collect_stores();
-        Some(MachineSnapshot { volumes: kernel.files.snapshots()?, last_id: kernel.last_id.get() })
+        let folder_keys = kernel.files.orders.get().map(FolderOrders::seen).unwrap_or_default();
+        Some(MachineSnapshot {
+            volumes: kernel.files.snapshots()?,
+            folder_keys,
+            last_id: kernel.last_id.get(),
+        })
     }
 
     /// Goes on from the snapshot of a machine with the same mounts.
@@ -36,6 +43,9 @@ impl Linux {
     /// If this machine has ever had a file.
     pub fn load(&self, snapshot: &MachineSnapshot) {
         self.0.files.load(&snapshot.volumes);
+        if let Some(orders) = self.0.files.orders.get() {
+            orders.adopt(&snapshot.folder_keys);
+        }
         self.0.last_id.set(snapshot.last_id);
     }
 }

@@ -141,6 +141,9 @@ pub struct WorldSettings {
     /// The bytes of memory that the commands of a machine see, and may use. Without it, they have 4 GiB.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub guest_memory: Option<NonZeroU64>,
+    /// Whether the folders of commands list their names in an order that the seed draws. Without it, names are sorted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub hashed_folders: bool,
 }
 
 impl WorldSettings {

@@ -164,6 +164,7 @@ impl Scenario {
                 Some(choices.make("cpu.poll-slack", &file.cpu.poll_slack)).filter(|it| !it.is_zero());
             spec.settings.ext4 = self.persistence(choices) == Some(EXT4_ORDERED);
             spec.settings.sparse_files = true;
+            spec.settings.hashed_folders = true;
             let cores = file.cpu.cores.as_ref().map(|given| choices.make("cpu.cores", &given.value));
             spec.settings.guest_cores = cores.and_then(NonZeroU16::new);
             let memory = file.cpu.memory.as_ref().map(|given| choices.make("cpu.memory", &given.value).0);

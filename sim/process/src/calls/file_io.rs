@@ -10,7 +10,7 @@ use sim::SyncScope;
 use super::arguments::{Fd, Flags, PathAt};
 use super::{Call, Exception, Reply};
 use crate::abi::Span;
-use crate::files::{Content, OpenFile, Opening};
+use crate::files::{Content, FolderLine, OpenFile, Opening};
 use crate::gap::Feature;
 use crate::signal::Signal;
 
@@ -50,20 +50,21 @@ impl Call<'_> {
         Ok(position)
     }
 
-    /// The position of a folder counts its entries.
     pub(super) fn read_directory(&self, descriptor: Fd, buffer: Span, format: EntryFormat) -> Reply {
         let description = self.description(descriptor)?;
         let Some(OpenFile { entry, position, content: Content::Folder(entries), .. }) = description.file()
         else {
             return Err(Errno::ENOTDIR.into());
         };
-        if position.get() == 0 || entry.is_removed() {
-            let dots = [(".", &entry.inode), ("..", &entry.parent().inode)]
-                .map(|(name, it)| (name.into(), (&**it).into()));
-            entries.replace(dots.into_iter().chain(self.caller().list(entry)?).collect());
+        // A hash from another opening is a valid place to begin.
+        let resumes = entries.borrow().is_empty() && self.kernel.files.orders.get().is_some();
+        if position.get() == 0 || resumes || entry.is_removed() {
+            entries.replace(self.caller().lines_of(entry)?);
         }
+        let entries = entries.borrow();
         let mut bytes = Vec::new();
-        for (name, listed) in entries.borrow().iter().skip(position.get() as usize) {
+        for line in &entries[entries.partition_point(|line| line.position < position.get())..] {
+            let FolderLine { name, entry: listed, .. } = line;
             let size = (size_of::<EntryHeader>() + name.len() + 2).next_multiple_of(8);
             let end = bytes.len() + size;
             if end > buffer.len as u32 as usize {
@@ -73,7 +74,7 @@ impl Call<'_> {
                     self.scatter(&[buffer], &bytes)
                 };
             }
-            position.update(|position| position + 1);
+            position.set(line.position + 1);
             bytes.extend(bytes_of(&EntryHeader {
                 inode: listed.inode,
                 next_position: position.get(),

@@ -16,6 +16,7 @@ mod attributes;
 mod base;
 mod entry;
 mod inode;
+mod listing;
 mod locks;
 mod mirror;
 mod mounts;
@@ -26,7 +27,7 @@ mod resolve;
 mod stored;
 mod volume;
 
-use std::cell::RefCell;
+use std::cell::{OnceCell, RefCell};
 use std::fs::File;
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -40,6 +41,8 @@ pub(crate) use self::attributes::TimeChange;
 use self::base::{Base, ImageBase};
 pub(crate) use self::entry::{Entry, ListedEntry};
 pub(crate) use self::inode::{Inode, Metadata, Storage};
+pub use self::listing::FolderOrders;
+pub(crate) use self::listing::{FolderKeys, FolderLine};
 pub(crate) use self::locks::{Lock, LockOwner, LockWaits};
 pub use self::mirror::MappedFiles;
 pub(crate) use self::mirror::Mirror;
@@ -87,6 +90,8 @@ fn attributes_of_user(kind: FileKind, mode: u32, time: i64) -> Attributes {
 pub(crate) struct FileTree {
     pub(crate) base: Base,
     pub(crate) disk: Rc<Volume>,
+    /// Without them, folders sort their names.
+    pub(crate) orders: OnceCell<FolderOrders>,
     mounts: Vec<MountPoint>,
     /// The files of `memfd_create` and of System V.
     anonymous: RefCell<Vec<Weak<File>>>,
@@ -113,6 +118,7 @@ impl FileTree {
         Self {
             base: Base::new(hosts, observer, image),
             disk,
+            orders: OnceCell::new(),
             mounts,
             anonymous: RefCell::default(),
             root: RefCell::default(),

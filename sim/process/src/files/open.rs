@@ -1,7 +1,7 @@
 //! Opens files, and reads and writes them wherever they are stored.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsStr;
 use std::fs::File;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
@@ -13,7 +13,7 @@ use nix::fcntl::{FallocateFlags, fallocate};
 use nix::libc;
 use sim::{FileKind, SyncScope};
 
-use super::{Caller, Entry, ListedEntry, LockOwner, SDK_FILE, Storage, StoredFile, WHOLE_FILE, host_errno};
+use super::{Caller, Entry, FolderLine, LockOwner, SDK_FILE, Storage, StoredFile, WHOLE_FILE, host_errno};
 use crate::changes::Changes;
 use crate::kernel::Kernel;
 use crate::procfs::{Device, KernelFile};
@@ -38,7 +38,7 @@ pub(crate) enum Content {
     /// The text of a file of the kernel, as it was at the latest read from its start.
     Text(RefCell<Option<Vec<u8>>>),
     /// The entries as they were at the latest read from its start.
-    Folder(RefCell<Vec<(OsString, ListedEntry)>>),
+    Folder(RefCell<Vec<FolderLine>>),
     Device(Device),
     /// `O_PATH`.
     PathOnly,

@@ -10,7 +10,7 @@ use contract::{NodeId, Time};
 use harness::nemesis::CallTraps;
 use harness::report::GuestReport;
 use harness::spec::RunSpec;
-use process::{Container, Exit, Linux, MappedFiles};
+use process::{Container, Exit, FolderOrders, Linux, MappedFiles};
 use program::Packet;
 use sim::World;
 use sim::code::{BusyLoop, FunctionCoverage};
@@ -43,6 +43,8 @@ pub(crate) struct Deployment {
     pub(crate) containers: Result<BTreeMap<NodeId, Container>, String>,
     pub(crate) traps: Rc<RefCell<CallTraps>>,
     pub(crate) settings: WorldSettings,
+    /// See [`WorldSettings::hashed_folders`].
+    pub(super) folder_orders: Option<FolderOrders>,
     pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,
     /// Each serves only its node's first boot. A node with a wiped disk must not get its old identity back.
     pub(crate) rehearsals: RefCell<Rehearsals>,
@@ -92,6 +94,7 @@ impl Deployment {
             containers: containers::of_run(commands),
             traps: Rc::default(),
             settings: spec.settings.clone(),
+            folder_orders: spec.settings.hashed_folders.then(|| FolderOrders::new(spec.world.seed)),
             nodes: RefCell::default(),
             rehearsals: RefCell::default(),
             busy_loops: spec.busy_loops.clone(),

@@ -77,6 +77,9 @@ impl GuestMachine {
         let linux = Rc::new(or_end(deployment, address, booted).await);
         linux.set_poll_slack(deployment.settings.poll_slack.unwrap_or_default());
         linux.set_size(deployment.settings.guest_cores, deployment.settings.guest_memory);
+        if let Some(orders) = &deployment.folder_orders {
+            linux.order_folders(orders.clone());
+        }
         linux.mount(deployment.expander.project.clone());
         linux.name_machines(deployment.expander.host_names());
         linux.address_machines(deployment.expander.addresses.clone());
