@@ -64,6 +64,11 @@ impl<M> SimEnv<M> {
         self.inner.kernel.state.borrow().is_linux
     }
 
+    /// The time from the Unix epoch to the [start](crate::config::WorldSettings::start_date) of the run.
+    pub fn start_date(&self) -> Duration {
+        self.inner.kernel.state.borrow().start_date
+    }
+
     /// After an [`Event::Disconnect`](crate::Event::Disconnect): whether this side gave up, rather than got a reset.
     pub fn has_timed_out(&self, peer: Address, stream: StreamId) -> bool {
         let state = &mut *self.inner.kernel.state.borrow_mut();

@@ -133,6 +133,8 @@ pub(crate) struct KernelState {
     pub(crate) old_datagrams: Option<OldDatagrams>,
     /// See [`WorldSettings::per_entry`].
     pub(crate) per_entry: Option<std::time::Duration>,
+    /// See [`WorldSettings::start_date`].
+    pub(crate) start_date: std::time::Duration,
     pub(crate) swizzle_actions: Slab<ClogOrRelease>,
     pub(crate) faults: ActiveFaults,
     pub(crate) digest: RollingDigest,
@@ -185,6 +187,7 @@ impl Kernel {
             is_linux: settings.linux,
             old_datagrams: settings.old_datagrams.then(|| OldDatagrams::new(config.nodes)),
             per_entry: settings.per_entry,
+            start_date: settings.wall_clock_start(),
             swizzle_actions: Slab::default(),
             faults: ActiveFaults::new(keys),
             digest: RollingDigest::new(config.seed),

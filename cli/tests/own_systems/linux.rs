@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use super::{scenario, write};
+use super::{run, scenario, write};
+use crate::binaries::has;
 use crate::command::TestDir;
 
 /// The rest of each line that a machine prints after `> `, in the run of a seed.
@@ -77,4 +78,58 @@ fn only_the_folders_that_a_shared_set_up_has_listed_keep_its_order() {
         assert_eq!([listed, listed_later, other_later], [in_set_up, in_set_up, other]);
     }
     assert_ne!(one[2], two[2]);
+}
+
+#[test]
+fn the_clock_the_files_and_a_shared_set_up_agree_with_the_start_date() {
+    let Some(dir) = scenario("date", "") else { return };
+    let show = r#"booted=$(sed -n 's/^btime //p' /proc/stat)
+        echo '>' $(date +%s) $((booted + 1000)) $(stat -L -c %Y made "$0" /etc/hosts /usr /proc/stat /dev/stdin)
+        sleep 1000"#;
+    dir.write("show.sh", show);
+    for (given, seconds) in [
+        ("", "1700000000"),
+        ("clock.start = 2028-03-01", "1835481600"),
+        ("clock.start = '2000-02-29'", "951782400"),
+        ("clock.start = 2100-12-31T23:30:05-02:00", "4133986205"),
+        ("clock.start = '1971-01-01 00:01:00'", "31536060"),
+    ] {
+        write(&dir, &format!("service.a = {{ setup = 'touch made', command = 'sh show.sh' }}\n{given}"));
+        assert_eq!(answers(&dir, 0), [[seconds; 8].join(" ")], "{given}");
+    }
+    for (wrong, error) in [
+        ("'today'", "another run on another day"),
+        ("'2027-02-29'", "is no date"),
+        ("12:00:00", "has no date"),
+        ("1970-01-01", "from 1971 to 2100"),
+        ("2027", "expected a date such as"),
+    ] {
+        has(&run(&dir, &format!("test.run = 'true'\nclock.start = {wrong}")).exits(2).err, &[error]);
+    }
+}
+
+#[test]
+fn a_complaint_about_a_certificate_points_to_the_start_date_unless_the_run_passes() {
+    let Some(dir) = scenario("certificate", "") else { return };
+    dir.write("tls.sh", "echo 'verify failed: certificate is not yet valid' >&2; seq 20; exit $1");
+    let hint = ["is not yet valid", "November 2023", "`clock.start`"];
+    has(&run(&dir, "test.run = 'sh tls.sh 1'").exits(1).out, &hint);
+    has(&dir.line("sweep s.toml --seeds 0..1 --jobs 1").exits(1).out, &hint);
+    let probe = "service.a = { command = 'sleep 1000', ready = { command = 'sh tls.sh 1' } }";
+    has(&run(&dir, probe).exits(3).out, &hint);
+    let set_up = "service.a = { setup = 'sh tls.sh 0', command = 'sleep 1000' }\ntest.run = 'false'";
+    has(&run(&dir, set_up).exits(1).out, &hint);
+    assert!(!run(&dir, "test.run = 'sh tls.sh 0'").exits(0).out.contains("clock.start"));
+}
+
+#[test]
+fn a_new_scenario_starts_after_the_files_that_exist_were_made() {
+    let Some(dir) = scenario("new-date", "") else { return };
+    dir.run(&["new", "t", "--command", "true"]).exits(0);
+    let text = dir.read("t/scenario.toml");
+    let start = text.lines().find(|line| line.starts_with("start = ")).expect("the scenario has a date");
+    write(&dir, &format!("test.run = 'date \"+> %s\"'\nclock.{start}"));
+    let made = std::os::unix::fs::MetadataExt::mtime(&dir.0.join("server.py").metadata().unwrap());
+    let ahead = answers(&dir, 0)[0].parse::<i64>().unwrap() - made;
+    assert!((0..2 * 86_400).contains(&ahead), "{ahead}");
 }

@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 use std::time::Duration;
 
+use program::Node;
 use program::time::{Instant, Sleep, sleep};
 
 use crate::kernel::Kernel;
@@ -12,8 +13,6 @@ use crate::thread::Thread;
 
 /// The monotonic clock at the start of a run. Some programs take zero for "never".
 const UPTIME_NANOS: u64 = 1_000_000_000_000;
-/// The wall clock at the start of a run: 14 November 2023.
-pub(crate) const EPOCH_NANOS: u64 = 1_700_000_000_000_000_000;
 /// The unit of times(2) and of `/proc`: `USER_HZ` is 100.
 pub(crate) const TICK_NANOS: u64 = 10_000_000;
 
@@ -57,7 +56,7 @@ impl Kernel {
 
     /// The wall clock of guests. It is as far ahead of the machine's as the monotonic one.
     pub(crate) fn wall(&self) -> u64 {
-        EPOCH_NANOS + self.node.clock().0 + (self.now() - machine_time())
+        start_nanos(&self.node) + self.node.clock().0 + (self.now() - machine_time())
     }
 
     /// Runs a guest's code with the shared clocks set, and takes over the time that its reads have used.
@@ -92,6 +91,11 @@ impl Kernel {
         })
         .await
     }
+}
+
+/// The wall clock at the start of a run. It is also the time of each file that has none of its own.
+pub(crate) fn start_nanos(node: &Node) -> u64 {
+    node.start_date().as_nanos() as u64
 }
 
 fn machine_time() -> u64 {

@@ -299,6 +299,11 @@ impl Node {
         self.0.env.now()
     }
 
+    /// The time from the Unix epoch to the zero of [`clock`](Self::clock).
+    pub fn start_date(&self) -> std::time::Duration {
+        self.0.env.start_date()
+    }
+
     /// See [`SimEnv::wake_at_clock_jump`].
     pub fn wake_at_clock_jump(&self, waker: &std::task::Waker) {
         self.0.env.wake_at_clock_jump(waker);

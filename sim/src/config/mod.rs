@@ -144,9 +144,17 @@ pub struct WorldSettings {
     /// Whether the folders of commands list their names in an order that the seed draws. Without it, names are sorted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hashed_folders: bool,
+    /// The Unix time at which the wall clocks of programs start, in seconds. Without it, that is 14 November 2023.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub start_date: Option<u32>,
 }
 
 impl WorldSettings {
+    /// The time from the Unix epoch to the start of a run.
+    pub(crate) fn wall_clock_start(&self) -> Duration {
+        Duration::from_secs(self.start_date.map_or(1_700_000_000, u64::from))
+    }
+
     /// The disk of a node.
     pub fn disk_of<'a>(&'a self, node: NodeId, config: &'a WorldConfig) -> &'a DiskConfig {
         self.node_disks.iter().find(|(owner, _)| *owner == node).map_or(&config.disk, |(_, disk)| disk)

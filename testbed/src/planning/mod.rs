@@ -170,6 +170,7 @@ impl Scenario {
             let memory = file.cpu.memory.as_ref().map(|given| choices.make("cpu.memory", &given.value).0);
             spec.settings.guest_memory = memory.and_then(NonZeroU64::new);
         }
+        spec.settings.start_date = file.clock.start.map(|date| date.unix_seconds);
         spec.settings.sync_covers_name = file.disk.sync_covers_name;
         spec.settings.node_disks =
             self.places.disks.iter().map(|(node, profile)| (*node, self.disk(profile, choices))).collect();

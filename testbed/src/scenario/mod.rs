@@ -25,6 +25,7 @@ mod commands;
 mod comparison;
 mod condition;
 mod containers;
+pub(crate) mod date;
 mod decode;
 mod diagnostic;
 pub(crate) mod fault;

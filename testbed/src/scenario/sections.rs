@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::commands::{Client, NodeOverrides, Output};
 use super::comparison::Compare;
 use super::condition::{ClaimSchema, ConditionSchema, CoverageGoal, UsualClaims};
+use super::date::StartDate;
 use super::decode::{OneOrMany, TextTable, WithSpan, section};
 use super::fault_details::Operator;
 use super::known::Known;
@@ -62,7 +63,7 @@ section! {
         "net" net: Net = "{}",
         /// The disk model.
         "disk" disk: Disk = "{}",
-        /// Clock skew and drift.
+        /// The clocks' date, skew and drift.
         "clock" clock: Clock = "{}",
         /// Sets the CPU time that messages cost. For Linux programs, it also sets each machine's cores and memory.
         "cpu" cpu: Cpu = "{}",
@@ -311,12 +312,15 @@ section! {
         "extent" extent: Option<WithSpan<RandomizableField<ByteSize>>>,
     }
 
-    /// Clock skew and drift.
+    /// The clocks' date, skew and drift.
     Clock {
         /// Maximum initial clock offset. Each node's clock starts ahead by a random amount up to this.
         "skew" skew: RandomizableField<Duration> = "0s",
         /// Maximum clock drift in parts per million. It is drawn per node, fast or slow.
         "drift" drift: RandomizableField<u32> = "0",
+        /// The date at which the clocks of programs start, such as `2027-01-05` or `2027-01-05T14:30:00Z`. By default in
+        /// November 2023.
+        "start" start: Option<StartDate>,
     }
 
     /// CPU cost of messages, and the size of a Linux program's machine.

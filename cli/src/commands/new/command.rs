@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use testbed::scenario::Scenario;
+use time::OffsetDateTime;
 
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -31,6 +32,7 @@ pub(super) fn run(folder: &Path, command: &str, term: &Terminal) -> Result<Exit,
     let fill = |line: &str| match line {
         "name = NAME" => format!("name = {}\n", toml::Value::from(name)),
         "command = COMMAND" => format!("command = {}\n", toml::Value::from(command.as_str())),
+        "start = DATE" => format!("start = \"{}\"\n", tomorrow()),
         "CLIENT" if is_redis => format!("{REDIS_CLIENT}\n# For a client of your own: {OWN_CLIENT}\n"),
         "CLIENT" => format!("{OWN_CLIENT}\n# Redis's protocol and HTTP need no code: {REDIS_CLIENT}\n"),
         other => format!("{other}\n"),
@@ -48,6 +50,14 @@ pub(super) fn run(folder: &Path, command: &str, term: &Terminal) -> Result<Exit,
         ),
     );
     Ok(Exit::Holds)
+}
+
+/// At its midnight in UTC, each certificate that exists now has begun to be valid.
+#[expect(clippy::disallowed_types, reason = "the scenario keeps the date, so its runs repeat")]
+fn tomorrow() -> String {
+    let now = OffsetDateTime::UNIX_EPOCH + std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let (year, month, day) = (now + time::Duration::DAY).to_calendar_date();
+    format!("{year}-{:02}-{day:02}", u8::from(month))
 }
 
 /// The user wrote the paths of files for the current folder, but a scenario's start at its own.

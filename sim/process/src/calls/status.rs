@@ -8,6 +8,7 @@ use super::arguments::{Flags, Mode, PathAt};
 use super::io::DIRECT_ALIGNMENT;
 use super::{Call, Reply};
 use crate::abi::{PAGE_BYTES, Ptr, SECOND, Timespec};
+use crate::clock::start_nanos;
 use crate::files::{Entry, Metadata, device};
 
 const LOOKUP_FLAGS: i32 = libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH | libc::AT_NO_AUTOMOUNT;
@@ -114,12 +115,16 @@ impl From<Metadata> for Stat {
 }
 
 impl Call<'_> {
-    /// Pipes, sockets and the kernel's files keep no owner, so they belong to the caller.
+    /// Pipes, sockets and the kernel's files keep no owner and no times. They belong to the caller, and date from the start.
     pub(super) fn status_of(&self, mut metadata: Metadata) -> Stat {
         if matches!(metadata.device, device::KERNEL | device::ANONYMOUS) {
             let credentials = self.caller().credentials();
             metadata.attributes.user = credentials.user.effective;
             metadata.attributes.group = credentials.group.effective;
+            let start = start_nanos(&self.kernel.node) as i64;
+            metadata.attributes.accessed = start;
+            metadata.attributes.modified = start;
+            metadata.attributes.changed = start;
         }
         metadata.into()
     }

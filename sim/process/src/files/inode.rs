@@ -17,7 +17,6 @@ use super::base::BaseFile;
 use super::locks::LockTable;
 use super::volume::{Volume, device};
 use crate::abi::PAGE_BYTES;
-use crate::clock::EPOCH_NANOS;
 use crate::credentials::{Capability, Credentials};
 use crate::inotify::Watches;
 use crate::pipe::Fifo;
@@ -87,8 +86,9 @@ impl Metadata {
     }
 }
 
+/// `stat` replaces their owner and their times.
 fn fixed_attributes(mode: u32) -> Attributes {
-    attributes_of_user(FileKind::Regular, mode, EPOCH_NANOS as i64)
+    attributes_of_user(FileKind::Regular, mode, 0)
 }
 
 pub(super) fn format_of(kind: &FileKind) -> u32 {

@@ -9,7 +9,6 @@ use sim::{Attributes, FileKind, ROOT_LAYER};
 use super::base::{Base, ImageBase};
 use super::volume::stored_child;
 use super::{DATA, Entry, Inode, MEMORY_FOLDERS, SDK_FOLDER, Volume, device};
-use crate::clock::EPOCH_NANOS;
 use crate::container::{Container, Mount, MountSource};
 
 /// The base shows the origins of shared volumes here, alike on each machine. `/proc` hides the folder from guests.
@@ -125,7 +124,7 @@ fn descend(start: &Rc<Entry>, path: &Path, base: &Base) -> nix::Result<Rc<Entry>
         }
         if let (Err(Errno::ENOENT), Some(volume)) = (reached.child(base, name), &reached.inode.volume) {
             reached.copy_up(base)?;
-            let attributes = Attributes::new(FileKind::Folder, 0o755, EPOCH_NANOS as i64);
+            let attributes = Attributes::new(FileKind::Folder, 0o755, base.fixed_time());
             volume.fs.make(&stored_child(&reached.stored_path(), name), attributes, &[]);
         }
         reached = reached.child(base, name)?;

@@ -15,8 +15,6 @@ use crate::helper_thread::on_own_machine;
 use crate::machine::Node;
 use crate::task::running;
 
-/// The wall clock starts in November 2023, as it does for commands.
-const WALL_CLOCK_START: Duration = Duration::from_secs(1_700_000_000);
 /// Requests for more random bytes than this share a counter.
 const LENGTH_MAX: usize = 64;
 
@@ -34,7 +32,7 @@ impl Clocks {
         let monotonic = if node.0.tokio.is_some() { env.world_time() } else { env.steady() };
         Self {
             monotonic: monotonic.since(Time::ZERO),
-            wall: WALL_CLOCK_START + node.clock().since(Time::ZERO),
+            wall: node.start_date() + node.clock().since(Time::ZERO),
         }
     }
 }

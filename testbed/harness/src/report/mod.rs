@@ -254,6 +254,8 @@ pub struct GuestReport {
     pub output: BTreeMap<Address, Vec<(Time, String)>>,
     /// The first reply to a client that did not have its form. Its operation counts as unanswered.
     pub malformed_reply: Option<String>,
+    /// The first line in which a program says that a certificate is not valid at the simulated date.
+    pub certificate_error: Option<String>,
     /// The history and the figures, if the nodes speak Maelstrom's protocol.
     pub maelstrom: Option<MaelstromReport>,
     /// The assertions of the guests, and the results of the test's and the operator's commands.

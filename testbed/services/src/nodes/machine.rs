@@ -14,6 +14,7 @@ use program::{Node, spawn};
 use serde_json::{Map, Value};
 
 use super::assertions::RecordBuffers;
+use super::certificates;
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
 use super::expansion::Expander;
@@ -177,7 +178,9 @@ impl GuestMachine {
 
 impl GuestProcess {
     pub(crate) fn record(&self, deployment: &Deployment, line: &str) {
-        self.excerpt.borrow_mut().push(&deployment.output.without_colours(line));
+        let plain = deployment.output.without_colours(line);
+        self.excerpt.borrow_mut().push(&plain);
+        certificates::note_line(&deployment.report, &plain);
         if self.visibility == Visibility::Shown {
             deployment.output.record_line(&Node::current(), line);
         }

@@ -12,6 +12,7 @@
 //! here knows a wire protocol.
 
 mod assertions;
+pub(crate) mod certificates;
 pub(crate) mod containers;
 pub(crate) mod control;
 pub(crate) mod deployment;

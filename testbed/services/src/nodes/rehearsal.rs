@@ -14,6 +14,7 @@ use program::{Machine, Node, Packet, Shared};
 use sim::code::FunctionCoverage;
 use sim::{Digest, Event, World, WorldConfig};
 
+use super::certificates;
 use super::deployment::Deployment;
 use super::gaps::GapLog;
 use super::machine::{GuestMachine, await_last_lines};
@@ -103,6 +104,7 @@ impl Rehearsal {
         for (at, line) in lines {
             sleep(at.since(reached)).await;
             reached = *at;
+            certificates::note_line(&deployment.report, line);
             deployment.output.record_line(&Node::current(), line);
         }
         sleep(end.since(reached)).await;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use sim::code::BusyLoop;
 use timeline::Timeline;
 
+use crate::nodes::certificates;
 use harness::TraceSink;
 use harness::report::limit::Unfinished;
 use harness::{RunContext, RunResult, RunSpec};
@@ -26,8 +27,9 @@ pub(super) fn until_no_new_loop(
     let trace = context.trace.take().map(|sink| Rc::new(RefCell::new(sink)));
     loop {
         let sink = trace.clone().map(|sink| Box::new(move |line: &str| sink.borrow_mut()(line)) as TraceSink);
-        let (result, new_loop) = attempt(&spec, share(&context, sink))?;
+        let (mut result, new_loop) = attempt(&spec, share(&context, sink))?;
         let Some(busy) = new_loop.filter(|busy| add_loop(&mut spec.busy_loops, busy)) else {
+            certificates::add_hint(&spec, &mut result);
             return Ok(result);
         };
         if let Some(sink) = &trace {

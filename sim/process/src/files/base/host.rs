@@ -11,7 +11,6 @@ use sim::FileKind;
 
 use super::{Base, BaseFile, Listing, MACHINE_FILES, OwnFile, Source, format_of_entry};
 use crate::abi::{PAGE_BYTES, SECOND};
-use crate::clock::EPOCH_NANOS;
 use crate::credentials::USER_ID;
 use crate::files::project::{Project, ProjectPath};
 use crate::files::{DATA, SDK_FOLDER, attributes_of_user, host_errno};
@@ -144,7 +143,7 @@ impl Base {
         };
         let has_fixed_time = is_copy || is_folder;
         let time =
-            if has_fixed_time { EPOCH_NANOS as i64 } else { status.modified.saturating_mul(SECOND as i64) };
+            if has_fixed_time { self.fixed_time() } else { status.modified.saturating_mul(SECOND as i64) };
         Ok(BaseFile {
             path: path.to_owned(),
             attributes: attributes_of_user(kind, mode, time),

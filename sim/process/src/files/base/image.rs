@@ -10,7 +10,6 @@ use sim::{Attributes, FileKind};
 
 use super::{Base, BaseFile, Listing, MACHINE_FILES, OwnFile, Source, format_of_entry};
 use crate::abi::SECOND;
-use crate::clock::EPOCH_NANOS;
 use crate::container::{Container, Origin};
 use crate::files::{SDK_FILE, attributes_of_user, host_errno};
 use crate::observer::Observation;
@@ -68,7 +67,7 @@ impl ImageBase {
     pub(super) fn find(&self, base: &Base, path: &Path) -> nix::Result<BaseFile> {
         let (graft, rest) = self.graft_of(path);
         let found = match graft {
-            Graft::Origin(origin) => origin.find(rest, path),
+            Graft::Origin(origin) => origin.find(base, rest, path),
             Graft::Own(own) if rest.as_os_str().is_empty() => return base.make_up(path, *own),
             Graft::Own(_) => Err(Errno::ENOENT),
         };
@@ -85,7 +84,7 @@ impl ImageBase {
     pub(super) fn list(&self, base: &Base, folder: &Path) -> nix::Result<Listing> {
         let mut entries = Listing::new();
         if let (Graft::Origin(origin), rest) = self.graft_of(folder)
-            && let Ok(file) = origin.find(rest, folder)
+            && let Ok(file) = origin.find(base, rest, folder)
         {
             if let Source::Host(real) = &file.source {
                 (base.observer)(Observation::HostPath(real));
@@ -104,7 +103,7 @@ impl Origin {
     }
 
     /// The file at a relative path, which guests see as `shown`.
-    fn find(&self, rest: &Path, shown: &Path) -> nix::Result<BaseFile> {
+    fn find(&self, base: &Base, rest: &Path, shown: &Path) -> nix::Result<BaseFile> {
         let real = self.below(rest);
         let status = self.host.status(&real).map_err(host_errno)?;
         let source = if status.owner.is_some() {
@@ -115,7 +114,7 @@ impl Origin {
         };
         Ok(BaseFile {
             path: shown.to_owned(),
-            attributes: attributes_of(&status),
+            attributes: attributes_of(&status, base.fixed_time()),
             size: status.size,
             is_read_only: false,
             source,
@@ -123,7 +122,7 @@ impl Origin {
     }
 }
 
-fn attributes_of(status: &Status) -> Attributes {
+fn attributes_of(status: &Status, fixed_time: i64) -> Attributes {
     let kind = match (status.target(), status.kind) {
         (Some(target), _) => FileKind::Link(target.into()),
         (None, EntryKind::Folder) => FileKind::Folder,
@@ -133,7 +132,7 @@ fn attributes_of(status: &Status) -> Attributes {
     let Some((user, group)) = status.owner else {
         // Another copy of a project has other owners and times. The usual umasks, 022 and 002, differ in one bit.
         let mask = if status.mode & libc::S_IWOTH == 0 { 0o1755 } else { 0o1777 };
-        return attributes_of_user(kind, status.mode & mask, EPOCH_NANOS as i64);
+        return attributes_of_user(kind, status.mode & mask, fixed_time);
     };
     let mut attributes = Attributes::new(kind, status.mode, status.modified.saturating_mul(SECOND as i64));
     attributes.user = user;

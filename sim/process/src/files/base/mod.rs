@@ -24,7 +24,7 @@ pub(super) use self::image::ImageBase;
 use super::inode::format_of;
 use super::project::Project;
 use super::{attributes_of_user, host_errno};
-use crate::clock::EPOCH_NANOS;
+use crate::clock::start_nanos;
 use crate::hosts::Hosts;
 use crate::observer::{Observation, Observer};
 
@@ -123,6 +123,11 @@ impl Base {
         self.image.is_some()
     }
 
+    /// The time of the files whose real one would differ between hosts.
+    pub(super) fn fixed_time(&self) -> i64 {
+        start_nanos(&self.hosts.node) as i64
+    }
+
     pub(super) fn find(&self, path: &Path) -> nix::Result<BaseFile> {
         let mut file = match &self.image {
             Some(image) => image.find(self, path),
@@ -169,7 +174,7 @@ impl Base {
         let of_owner = if self.is_image() { Attributes::new } else { attributes_of_user };
         Ok(BaseFile {
             path: path.to_owned(),
-            attributes: of_owner(kind, mode, EPOCH_NANOS as i64),
+            attributes: of_owner(kind, mode, self.fixed_time()),
             size: bytes.len() as u64,
             is_read_only: false,
             source: Source::Bytes(bytes),
