@@ -112,3 +112,61 @@ impl UnreachedFunction {
         Self { name, bytes }
     }
 }
+
+/// The stalls of one run, so that another run can repeat them without a breakpoint in any code.
+///
+/// A program that checks its own code fails because of the breakpoints. The second run then differs from the first.
+/// Clones share the tape. All tapes are equal, because none belongs to the description of a run.
+#[doc(hidden)]
+#[derive(Clone, Debug, Default)]
+pub struct StallTape(Arc<Mutex<TapeState>>);
+
+impl StallTape {
+    /// A tape that gives a run these stalls, and no others.
+    pub fn playing(stalls: BTreeMap<u64, TapedStall>) -> Self {
+        Self(Arc::new(Mutex::new(TapeState { is_playing: true, stalls, ..TapeState::default() })))
+    }
+
+    /// Its state.
+    pub fn state(&self) -> MutexGuard<'_, TapeState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl PartialEq for StallTape {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+/// The content of a [`StallTape`].
+#[doc(hidden)]
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct TapeState {
+    /// Otherwise it records.
+    pub is_playing: bool,
+    /// How often the run has resumed a thread. Each such slice ends in at most one stall.
+    pub slices: u64,
+    /// The stalls, by the numbers of their slices.
+    pub stalls: BTreeMap<u64, TapedStall>,
+    /// Whether stalls or coverage have put a breakpoint into any code.
+    pub has_breakpoints: bool,
+    /// Whether the host lacks the debug register that a stall needed.
+    pub lacks_register: bool,
+}
+
+/// One stall of a [`StallTape`]. Times are nanoseconds of its machine's monotonic clock.
+#[doc(hidden)]
+#[derive(Clone, Copy, Debug, Default)]
+#[non_exhaustive]
+pub struct TapedStall {
+    /// The instruction, in the thread's memory.
+    pub address: u64,
+    /// The id of its rule.
+    pub rule: u32,
+    /// The time from which its place has awaited a thread.
+    pub armed_at: u64,
+    /// `None` if it lasts as long as its rule.
+    pub until: Option<u64>,
+}

@@ -14,6 +14,7 @@ for program in "$@"; do
             cc -O2 -s -shared -fPIC cache.c -o libcache.so
             cc -O0 intact.c -o intact "-Wl,-rpath,\$ORIGIN"
             ;;
+        reader) cc -O0 reader.c -o reader ;;
         deadlock) g++ -O2 -g -pthread deadlock.cpp -o deadlock ;;
         wakeup) g++ -O2 -s -pthread wakeup.cpp -o wakeup ;;
         upgrade) rustc --edition 2024 -D warnings -O -g upgrade.rs ;;

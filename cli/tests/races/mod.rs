@@ -103,6 +103,34 @@ fn breakpoints_leave_signals_children_and_unloaded_code_intact() {
     has(&report, &["thread-stalled", "round"]);
 }
 
+const STALLS_EVERYWHERE: &str =
+    "[[fault]]\nkind = 'thread-stall'\nat = '0s'\nfor = '2s'\nshare = 1\nby = '1ms'";
+
+#[test]
+fn copied_breakpoints_never_reach_a_program_and_its_stalls_go_on() {
+    let Some(dir) = build("copies", "reader") else { return };
+    write_alone(&dir, "reader copies", STALLS_EVERYWHERE);
+    let report = dir.line("run alone.toml --verbose").exits(0).out;
+    has(&report, &["thread-stalled"]);
+    assert!(!report.contains("reads its own code"), "{report}");
+    write_alone(&dir, "reader copies", "");
+    let sweep =
+        |flags: &str| dir.line(&format!("sweep alone.toml --seeds 0..1 --json {flags}")).exits(0).json();
+    assert_eq!(sweep("--coverage")["digest"], sweep("")["digest"]);
+}
+
+#[test]
+fn program_that_checks_its_code_runs_again_without_breakpoints() {
+    let Some(dir) = build("checks", "reader") else { return };
+    write_alone(&dir, "reader checks", STALLS_EVERYWHERE);
+    has(&dir.line("run alone.toml").exits(0).out, &["a program reads its own code"]);
+    write_alone(&dir, "reader checks", "");
+    has(
+        &dir.line("sweep alone.toml --seeds 0..1 --coverage").exits(0).out,
+        &["a program reads its own code"],
+    );
+}
+
 #[test]
 fn kill_after_a_held_thread_finds_a_state_that_plain_kills_miss() {
     let Some(dir) = build("kill", "checkpoint") else { return };

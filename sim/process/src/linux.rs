@@ -13,7 +13,7 @@ use nix::errno::Errno;
 use nix::libc;
 use program::Node;
 use sim::FileKind;
-use sim::code::{BusyLoop, FunctionCoverage, StallRule};
+use sim::code::{BusyLoop, FunctionCoverage, StallRule, StallTape};
 
 use crate::calls::FILTER;
 use crate::child::{Child, Input, Output};
@@ -43,6 +43,14 @@ const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
 /// # Errors
 /// The kernel's refusal.
 pub fn check_tracing() -> io::Result<()> {
+    match with_probe(|tracee| tracee.run(0))? {
+        Stop::Fault(_) => Err(io::Error::other("a supervised program did not stop at its system call")),
+        _ => Ok(()),
+    }
+}
+
+/// Starts a tiny program of our own, stopped before its first instruction.
+pub(crate) fn with_probe<T>(work: impl FnOnce(&Tracee) -> nix::Result<T>) -> io::Result<T> {
     let program = &ElfFile::smallest()?;
     let ids = Ids::all(USER_ID);
     let image = Image {
@@ -55,13 +63,10 @@ pub fn check_tracing() -> io::Result<()> {
         group: ids,
     };
     let tracee = Tracee::spawn(&image, |_| {}, &FILTER, Rc::new(SharedPage::new()?))?;
-    let stop = tracee.run(0);
+    let result = work(&tracee);
     tracee.kill_process();
     tracee.reap();
-    match stop? {
-        Stop::Fault(_) => Err(io::Error::other("a supervised program did not stop at its system call")),
-        _ => Ok(()),
-    }
+    Ok(result?)
 }
 
 /// The Linux of one simulated machine. Dropping it kills all its processes.
@@ -119,6 +124,12 @@ impl Linux {
     /// Ends a rule and its stalls.
     pub fn end_stalls(&self, id: u32) {
         self.0.scheduler.end_stalls(&self.0, id);
+    }
+
+    /// Records its stalls there, or repeats those of the tape.
+    #[doc(hidden)]
+    pub fn use_tape(&self, tape: StallTape) {
+        self.0.scheduler.tape.insert(tape);
     }
 
     /// Lets other threads run while one turns in this loop.

@@ -13,7 +13,7 @@ use std::fs::File;
 use std::io;
 use std::ops::Range;
 use std::os::fd::AsRawFd;
-use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use object::read::elf::ElfFile64;
@@ -73,6 +73,21 @@ impl Binary {
         let overlaps = |it: &&CodeSegment| it.offsets.start < offsets.end && offsets.start < it.offsets.end;
         let segment = self.segments.iter().find(overlaps)?;
         Some(segment.address.wrapping_sub(segment.offsets.start).wrapping_add(offsets.start))
+    }
+
+    /// The code within `reach` bytes of an address, and the index of that address in it.
+    pub(crate) fn code_around(&self, address: u64, reach: u64) -> Option<(Vec<u8>, usize)> {
+        self.segments.iter().find_map(|CodeSegment { address: first, offsets }| {
+            let offset = offsets.start.checked_add(address.checked_sub(*first)?)?;
+            if !offsets.contains(&offset) {
+                return None;
+            }
+            let start = offset.saturating_sub(reach).max(offsets.start);
+            let end = offset.saturating_add(reach + 1).min(offsets.end);
+            let mut bytes = vec![0; (end - start) as usize];
+            self.file.read_exact_at(&mut bytes, start).ok()?;
+            Some((bytes, (offset - start) as usize))
+        })
     }
 
     pub(crate) fn function_at(&self, address: u64) -> Option<&Function> {

@@ -77,6 +77,12 @@ impl CodeFiles {
         self.0[point.file].requests.push(point.address);
     }
 
+    /// Each point that may ever have had a breakpoint. Some come several times.
+    pub(super) fn requested(&self) -> impl Iterator<Item = Point> {
+        let files = self.0.iter().enumerate();
+        files.flat_map(|(file, it)| it.requests.iter().map(move |&address| Point { file, address }))
+    }
+
     pub(crate) fn place(&self, point: Point) -> CodePlace {
         CodePlace::new(&self[point.file].path, point.address)
     }

@@ -12,7 +12,11 @@
 //!
 //! **A breakpoint that no user wants has no effect on the run.** So the breakpoints of other processes and of ended
 //! faults may stay, and coverage changes no digest.
+//!
+//! A guest that reads its own code can break that rule. `copies.rs` removes the breakpoints that it has copied. Any other
+//! use of those bytes, such as a checksum, shows when a failed run is repeated from its [tape](sim::code::StallTape).
 
+mod copies;
 mod coverage;
 mod cpuid;
 mod files;
@@ -42,7 +46,7 @@ impl Kernel {
 
     /// Whether a process has breakpoints, or may get some when it resumes.
     pub(crate) fn may_have_breakpoints(&self, process: &Process) -> bool {
-        self.uses_points() || process.space().borrow().has_breakpoints()
+        self.uses_points() || process.space().borrow().may_trap()
     }
 
     /// Plants the points that are due. The watchdog stops threads at arbitrary moments, so it must never lead here.
@@ -60,7 +64,11 @@ impl Kernel {
         }
         let is_wanted =
             |point| self.scheduler.wants(point) || coverage.as_ref().is_some_and(|it| it.wants(point));
-        space.plant_requested(&thread.tracee, files, is_wanted)
+        space.plant_requested(&thread.tracee, files, is_wanted)?;
+        if space.may_trap() && (coverage.is_some() || self.scheduler.has_stalls()) {
+            self.scheduler.tape.note_breakpoints();
+        }
+        Ok(())
     }
 
     /// The first of some addresses in a thread's memory that lies in a known function.

@@ -6,6 +6,7 @@ use std::ops::Range;
 
 use nix::libc;
 
+use super::copies::{self, CopiedPoint};
 use super::files::{CodeFiles, Point};
 use crate::trace::{INT3, Region, Tracee};
 
@@ -17,6 +18,9 @@ pub(crate) struct AddressSpace {
     is_current: bool,
     /// The byte that each breakpoint has replaced, by its address in memory.
     breakpoints: BTreeMap<u64, u8>,
+    /// A copy of a breakpoint may outlive it.
+    has_planted: bool,
+    latest_copy: Option<CopiedPoint>,
 }
 
 #[derive(Clone)]
@@ -36,8 +40,8 @@ impl CodeMapping {
 }
 
 impl AddressSpace {
-    pub(super) fn has_breakpoints(&self) -> bool {
-        !self.breakpoints.is_empty()
+    pub(super) fn may_trap(&self) -> bool {
+        self.has_planted
     }
 
     /// A call may have made memory executable.
@@ -98,6 +102,7 @@ impl AddressSpace {
     pub(super) fn plant(&mut self, tracee: &Tracee, address: u64) -> nix::Result<()> {
         if let Entry::Vacant(free) = self.breakpoints.entry(address) {
             free.insert(tracee.replace_code(address, INT3)?);
+            self.has_planted = true;
         }
         Ok(())
     }
@@ -107,6 +112,18 @@ impl AddressSpace {
         let Some(byte) = self.breakpoints.remove(&address) else { return Ok(None) };
         tracee.replace_code(address, byte)?;
         Ok(Some(self.point_at(address).expect("a breakpoint lies in a mapping of code")))
+    }
+
+    /// Like [`remove`](Self::remove), for a breakpoint that the guest has copied.
+    pub(super) fn remove_copy(&mut self, tracee: &Tracee, files: &CodeFiles, address: u64) -> Option<Point> {
+        if !self.has_planted || self.point_at(address).is_some() {
+            return None;
+        }
+        let copy = copies::find(tracee, files, address, self.latest_copy)?;
+        // ptrace cannot write to shared memory that is read-only.
+        tracee.replace_code(address, copy.byte).ok()?;
+        self.latest_copy = Some(copy);
+        Some(copy.point)
     }
 
     pub(super) fn point_at(&self, address: u64) -> Option<Point> {

@@ -26,11 +26,17 @@ pub(crate) struct Breakpoints<'a> {
 }
 
 impl<'a> Breakpoints<'a> {
-    /// Plants the points that are due. `fault` is the signal that the thread resumes with, or 0.
-    pub(crate) fn plant(kernel: &'a Kernel, thread: &'a Thread, fault: i32) -> nix::Result<Self> {
+    /// Plants the points that are due. `fault` is the signal that the thread resumes with, or 0. `has_register` says
+    /// whether a debug register holds a further breakpoint.
+    pub(crate) fn plant(
+        kernel: &'a Kernel,
+        thread: &'a Thread,
+        fault: i32,
+        has_register: bool,
+    ) -> nix::Result<Self> {
         kernel.plant_points(thread)?;
         let mut blocked = 0;
-        if thread.process.space().borrow().has_breakpoints() {
+        if has_register || thread.process.space().borrow().may_trap() {
             let handled = thread.tracee.sent_signal().or((fault != 0).then_some(fault));
             let in_handler =
                 handled.map_or(0, |signal| thread.process.action(signal).blocked_signals(signal));
@@ -45,12 +51,31 @@ impl<'a> Breakpoints<'a> {
         let address = tracee.trap_address()?;
         let space = self.thread.process.space();
         let Some(point) = space.borrow_mut().remove(tracee, address)? else { return Ok(None) };
-        tracee.rewind_to(address)?;
+        self.arrive(point, address).map(Some)
+    }
+
+    /// Like [`take_hit`](Self::take_hit), for a breakpoint that the guest has copied.
+    pub(crate) fn take_copy(&self) -> nix::Result<Option<Hit>> {
+        let tracee = &self.thread.tracee;
+        let address = tracee.trap_address()?;
+        let space = self.thread.process.space();
+        let point = space.borrow_mut().remove_copy(tracee, &self.kernel.code.borrow().files, address);
+        point.map(|point| self.arrive(point, address)).transpose()
+    }
+
+    /// After the trap of a debug register: the hit at its address. `None` if no file has code there.
+    pub(crate) fn take_register_hit(&self, address: u64) -> nix::Result<Option<Hit>> {
+        let point = self.thread.process.space().borrow().point_at(address);
+        point.map(|point| self.arrive(point, address)).transpose()
+    }
+
+    fn arrive(&self, point: Point, address: u64) -> nix::Result<Hit> {
+        self.thread.tracee.rewind_to(address)?;
         let watch = &mut *self.kernel.code.borrow_mut();
         if let Some(coverage) = &mut watch.coverage {
             coverage.visit(&watch.files, point);
         }
-        Ok(Some(Hit { point, address }))
+        Ok(Hit { point, address })
     }
 
     /// Runs the instruction of a hit, and plants its breakpoint again. Returns the stop that the instruction causes.

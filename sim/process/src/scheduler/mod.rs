@@ -73,6 +73,7 @@ mod loops;
 mod polling;
 mod slice;
 mod stalls;
+mod tape;
 mod task;
 
 use std::cell::{Cell, RefCell};
@@ -90,6 +91,7 @@ use self::loops::{BusyLoops, report_loop};
 use self::polling::PollingBrake;
 use self::slice::{Interruption, Slice};
 use self::stalls::{Stall, Stalls};
+use self::tape::TapeDeck;
 use self::task::Spin;
 pub(crate) use self::task::{State, Task};
 use crate::clock::{Countdown, Deadline};
@@ -123,6 +125,7 @@ pub(crate) struct Scheduler {
     /// The id of the thread in [`State::Running`].
     running: Cell<Option<i32>>,
     stalls: RefCell<Stalls>,
+    pub(crate) tape: TapeDeck,
     loops: RefCell<BusyLoops>,
     brake: PollingBrake,
     busy: RefCell<BusyMeter>,
@@ -444,12 +447,18 @@ impl Scheduler {
         self.loops.borrow_mut().add(busy);
     }
 
+    pub(crate) fn has_stalls(&self) -> bool {
+        !self.stalls.borrow().is_empty()
+    }
+
     pub(crate) fn uses_points(&self) -> bool {
-        !self.stalls.borrow().is_empty() || !self.loops.borrow().is_empty()
+        self.has_stalls() || !self.loops.borrow().is_empty()
     }
 
     pub(crate) fn request_points(&self, files: &mut CodeFiles, now: u64) {
-        self.stalls.borrow_mut().request_points(files, now);
+        if !self.tape.is_playing() {
+            self.stalls.borrow_mut().request_points(files, now);
+        }
         self.loops.borrow_mut().request_points(files);
     }
 

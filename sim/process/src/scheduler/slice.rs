@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use nix::libc;
+use sim::code::TapedStall;
 
 use super::loops::TURNS_MAX;
 use super::stalls::Stall;
@@ -34,6 +35,8 @@ pub(super) struct Slice<'a> {
     kernel: &'a Kernel,
     thread: &'a Thread,
     breakpoints: Breakpoints<'a>,
+    /// The stall that a tape has for this slice. A debug register holds its address.
+    taped: Option<TapedStall>,
     /// The real CPU time so far, in whole periods of the watchdog.
     computed: Duration,
     /// The turns that the thread has made in busy loops.
@@ -52,8 +55,9 @@ impl<'a> Slice<'a> {
         is_parked: bool,
     ) -> nix::Result<Interruption> {
         assert!(fault == 0 || !is_parked, "a thread that is parked in a loop has no fault to handle");
-        let breakpoints = Breakpoints::plant(kernel, thread, fault)?;
-        let mut slice = Self { kernel, thread, breakpoints, computed: Duration::ZERO, turns: 0 };
+        let taped = kernel.scheduler.tape.begin_slice(&thread.tracee);
+        let breakpoints = Breakpoints::plant(kernel, thread, fault, taped.is_some())?;
+        let mut slice = Self { kernel, thread, breakpoints, taped, computed: Duration::ZERO, turns: 0 };
         let mut step = Step::Resume;
         // One more turn shows whether the wait has ended. The watchdog would need a whole period for that.
         if is_parked && let Some(stop) = thread.tracee.retry()? {
@@ -68,6 +72,9 @@ impl<'a> Slice<'a> {
                 Step::End(interruption) => break interruption,
             };
         };
+        if taped.is_some() {
+            thread.tracee.clear_debug_register()?;
+        }
         // A spin lock uses CPU time until it is recognised, but that is no work of the guest.
         if !slice.computed.is_zero() && !matches!(interruption, Interruption::Stop(Stop::Spin(_))) {
             kernel.scheduler.busy.borrow_mut().add(slice.computed, kernel.now());
@@ -89,10 +96,12 @@ impl<'a> Slice<'a> {
     }
 
     fn on_trap(&mut self) -> nix::Result<Step> {
-        let Some(hit) = self.breakpoints.take_hit()? else {
-            // The trap is the guest's own.
-            return Ok(Step::End(Interruption::Stop(Stop::Fault(libc::SIGTRAP))));
-        };
+        if let Some(taped) = self.taped
+            && self.thread.tracee.is_trap_of_register()?
+        {
+            return self.repeat_stall(taped);
+        }
+        let Some(hit) = self.breakpoints.take_hit()? else { return self.on_unknown_trap() };
         let scheduler = &self.kernel.scheduler;
         let is_in_loop = scheduler.loops.borrow().wants(hit.point);
         let step = if is_in_loop {
@@ -104,9 +113,31 @@ impl<'a> Slice<'a> {
             if self.turns < TURNS_MAX { Step::Resume } else { Step::End(Interruption::Loop(hit.address)) }
         } else {
             let stall = scheduler.stalls.borrow_mut().visit(self.kernel, self.thread.id, hit.point);
+            if let Some(stall) = &stall {
+                scheduler.tape.record(stall.taped(hit.address));
+            }
             stall.map_or(Step::Resume, |stall| Step::End(Interruption::Stall(stall)))
         };
         self.breakpoints.restore_signal()?;
         Ok(step)
+    }
+
+    fn on_unknown_trap(&self) -> nix::Result<Step> {
+        if self.breakpoints.take_copy()?.is_none() {
+            // The trap is the guest's own.
+            return Ok(Step::End(Interruption::Stop(Stop::Fault(libc::SIGTRAP))));
+        }
+        // No thread stalls in a copy. It holds the breakpoints of one moment, and those of coverage vary between runs.
+        self.breakpoints.restore_signal()?;
+        Ok(Step::Resume)
+    }
+
+    fn repeat_stall(&self, taped: TapedStall) -> nix::Result<Step> {
+        let hit = self.breakpoints.take_register_hit(taped.address)?;
+        self.breakpoints.restore_signal()?;
+        // A run that has left its tape may have other code there.
+        let Some(hit) = hit else { return Ok(Step::Resume) };
+        let stall = self.kernel.scheduler.stalls.borrow_mut().repeat(taped, hit.point);
+        Ok(Step::End(Interruption::Stall(stall)))
     }
 }

@@ -15,7 +15,7 @@ use std::future::poll_fn;
 use std::task::Poll;
 use std::time::Duration;
 
-use sim::code::{CodePlace, StallRule};
+use sim::code::{CodePlace, StallRule, TapedStall};
 use sim::rng::philox;
 
 use crate::clock::{Countdown, Deadline};
@@ -144,6 +144,18 @@ impl Stalls {
         }
         first
     }
+
+    /// The stall that a tape has for a thread at a point.
+    pub(super) fn repeat(
+        &mut self,
+        TapedStall { rule, armed_at, until, .. }: TapedStall,
+        point: Point,
+    ) -> Stall {
+        if let Some(watch) = self.0.get_mut(&rule) {
+            watch.holds_thread |= until.is_none();
+        }
+        Stall { rule, point, armed_at, until }
+    }
 }
 
 impl StallWatch {
@@ -265,6 +277,15 @@ fn unit(draw: u32) -> f64 {
 }
 
 impl Stall {
+    pub(super) fn taped(&self, address: u64) -> TapedStall {
+        let mut taped = TapedStall::default();
+        taped.address = address;
+        taped.rule = self.rule;
+        taped.armed_at = self.armed_at;
+        taped.until = self.until;
+        taped
+    }
+
     /// Waits until the stall or its rule ends, and reports both ends.
     pub(super) async fn sleep(&self, kernel: &Kernel, thread: i32, rules: &RefCell<Stalls>) {
         let site = kernel.code.borrow().files.site(self.point);
@@ -274,7 +295,7 @@ impl Stall {
         (kernel.observer)(Observation::StallBegins {
             thread,
             site: &site,
-            armed_for: Duration::from_nanos(kernel.now() - self.armed_at),
+            armed_for: Duration::from_nanos(kernel.now().saturating_sub(self.armed_at)),
             is_held: self.until.is_none(),
         });
         let mut countdown = Countdown::default();

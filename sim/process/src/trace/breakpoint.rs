@@ -1,4 +1,8 @@
-//! Breakpoints: the instruction `int3` in place of the first byte of another.
+//! Breakpoints: the instruction `int3` in place of the first byte of another, or an address in a debug register.
+//!
+//! The registers and flags are those of Intel's manual, volume 3, "Debug Registers".
+
+use std::mem::offset_of;
 
 use nix::libc;
 use nix::sys::ptrace;
@@ -7,6 +11,10 @@ use super::sys::Until;
 use super::{Stop, Tracee};
 
 pub(crate) const INT3: u8 = 0xcc;
+/// This flag, RF, hides the next instruction from the debug registers. The processor sets it at each fault.
+pub(super) const RESUME_FLAG: u64 = 1 << 16;
+/// In DR7: the address in DR0 is that of an instruction, and is enabled.
+const DR7_L0: u64 = 1;
 
 impl Tracee {
     /// Changes a byte of code in this process alone, and returns the former one.
@@ -26,8 +34,42 @@ impl Tracee {
 
     /// Makes the thread go on at this address.
     pub(crate) fn rewind_to(&self, rip: u64) -> nix::Result<()> {
-        self.registers.set(libc::user_regs_struct { rip, ..ptrace::getregs(self.thread)? });
+        let now = ptrace::getregs(self.thread)?;
+        self.registers.set(libc::user_regs_struct { rip, eflags: now.eflags & !RESUME_FLAG, ..now });
         ptrace::setregs(self.thread, self.registers.get())
+    }
+
+    /// Makes this thread trap before the instruction at an address.
+    pub(crate) fn set_debug_register(&self, address: u64) -> nix::Result<()> {
+        let now = ptrace::getregs(self.thread)?;
+        if now.eflags & RESUME_FLAG != 0 {
+            ptrace::setregs(
+                self.thread,
+                libc::user_regs_struct { eflags: now.eflags & !RESUME_FLAG, ..now },
+            )?;
+        }
+        self.write_debug_register(0, address)?;
+        self.write_debug_register(7, DR7_L0)
+    }
+
+    /// Runs the thread, and returns whether a debug register can stop it before its next instruction.
+    pub(crate) fn traps_at_register(&self) -> nix::Result<bool> {
+        self.set_debug_register(ptrace::getregs(self.thread)?.rip)?;
+        Ok(matches!(self.run(0)?, Stop::Fault(libc::SIGTRAP)) && self.is_trap_of_register()?)
+    }
+
+    pub(crate) fn clear_debug_register(&self) -> nix::Result<()> {
+        self.write_debug_register(7, 0)
+    }
+
+    fn write_debug_register(&self, number: usize, value: u64) -> nix::Result<()> {
+        let offset = offset_of!(libc::user, u_debugreg) + number * size_of::<u64>();
+        ptrace::write_user(self.thread, offset as ptrace::AddressType, value as libc::c_long)
+    }
+
+    /// After a [`Stop::Fault`] with SIGTRAP: whether a debug register was the cause.
+    pub(crate) fn is_trap_of_register(&self) -> nix::Result<bool> {
+        Ok(ptrace::getsiginfo(self.thread)?.si_code == libc::TRAP_HWBKPT)
     }
 
     /// Runs one instruction. Returns the stop that it causes, if any.

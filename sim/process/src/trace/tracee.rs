@@ -16,6 +16,7 @@ use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
 use syscalls::Sysno;
 
+use super::breakpoint::RESUME_FLAG;
 use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
 use super::stack::AuxiliaryValue;
 use super::sys::{self, Until};
@@ -110,8 +111,13 @@ impl Tracee {
             let sent = *self.sent_signal.borrow();
             match signal {
                 libc::SIGSTOP if until == Until::Event => return Ok(Some(Stop::Watchdog(now.rip))),
-                // The instruction `int3` gives `SI_KERNEL`, and a single step does not.
-                libc::SIGTRAP if until == Until::Instruction && code != libc::SI_KERNEL => return Ok(None),
+                // The instruction `int3` and a debug register give these codes, and a single step does not.
+                libc::SIGTRAP
+                    if until == Until::Instruction
+                        && !matches!(code, libc::SI_KERNEL | libc::TRAP_HWBKPT) =>
+                {
+                    return Ok(None);
+                }
                 _ if let Some((_, record)) =
                     sent.filter(|(sent, _)| *sent == signal && code == libc::SI_TKILL) =>
                 {
@@ -123,6 +129,7 @@ impl Tracee {
                     if code == libc::SI_KERNEL
                         && cpu::emulate(&self.read_some(now.rip, 3), &mut now, &self.page) =>
                 {
+                    now.eflags &= !RESUME_FLAG;
                     ptrace::setregs(self.thread, now)?;
                 }
                 libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE | libc::SIGTRAP if code > 0 => {

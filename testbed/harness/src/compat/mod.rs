@@ -145,6 +145,7 @@ impl From<&Plan> for RunSpec {
             client_targets: BTreeMap::new(),
             fault_details: BTreeMap::new(),
             busy_loops: Vec::new(),
+            stall_tape: None,
             takes_assertions: false,
             extends_path: false,
             load_start: Time::ZERO,

@@ -23,6 +23,8 @@ pub enum RunWarning {
     RunWithoutFaults,
     /// A listed fault was to stall threads, but none came to one of its places.
     NoStall,
+    /// A program failed only because it saw breakpoints in its code, so the run was repeated without any.
+    SeesBreakpoints,
     /// The container with this name has exited with status 0, and is no job.
     ExitedContainer(String),
 }
@@ -39,6 +41,9 @@ impl RunWarning {
             Self::NoReads => "the workload has no reads, so a lost write cannot show".into(),
             Self::RunWithoutFaults => "no fault struck during the test".into(),
             Self::NoStall => "no thread stalled, because none came to a place for stalls".into(),
+            Self::SeesBreakpoints => {
+                "a program reads its own code, so this run had no stalls and no coverage".into()
+            }
             Self::NoChecks => "only exits were checked; add a [test], a client or assertions".into(),
         }
     }

@@ -115,6 +115,10 @@ pub struct RunSpec {
     /// The loops of commands in which other threads get to run. A run that meets a further one starts again with it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub busy_loops: Vec<BusyLoop>,
+    /// Each attempt at a run of commands gets one of its own.
+    #[doc(hidden)]
+    #[serde(skip)]
+    pub stall_tape: Option<sim::code::StallTape>,
     /// The fault limit.
     #[serde(default)]
     pub limits: Limits,
@@ -214,6 +218,7 @@ impl RunSpec {
             client_targets: BTreeMap::new(),
             fault_details: BTreeMap::new(),
             busy_loops: Vec::new(),
+            stall_tape: None,
             limits: Limits::default(),
             zones: Vec::new(),
             places: Vec::new(),

@@ -89,7 +89,7 @@ impl Deployment {
         Self {
             assertions: Assertions::new(&lifecycle, &output),
             errands: Errands::new(&lifecycle),
-            stalls: StallLog::new(&control),
+            stalls: StallLog::new(&control, spec.stall_tape.clone()),
             writes: RefCell::new(WriteLedger::new(spec, recorder.clone())),
             containers: containers::of_run(commands),
             traps: Rc::default(),

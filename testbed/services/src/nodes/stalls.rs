@@ -9,7 +9,7 @@ use contract::{NodeId, Time};
 use harness::nemesis::Stalls;
 use harness::report::{Fact, FaultEffect, ThreadStall};
 use process::{CodeSite, Linux};
-use sim::code::StallRule;
+use sim::code::{StallRule, StallTape};
 use timeline::{Clue, NodeNames, Sentence, sentence};
 
 use super::control::RunControl;
@@ -21,6 +21,7 @@ const CALLS_MAX: usize = 10;
 
 pub(crate) struct StallLog {
     control: Rc<RunControl>,
+    tape: Option<StallTape>,
     /// The kernel of each node's latest boot.
     kernels: RefCell<BTreeMap<NodeId, Weak<Linux>>>,
     /// The rules in force with their keys, by node and id.
@@ -72,8 +73,9 @@ impl Stalls for StallLog {
 }
 
 impl StallLog {
-    pub(super) fn new(control: &Rc<RunControl>) -> Self {
+    pub(super) fn new(control: &Rc<RunControl>, tape: Option<StallTape>) -> Self {
         Self {
+            tape,
             control: Rc::clone(control),
             kernels: RefCell::default(),
             rules: RefCell::default(),
@@ -88,6 +90,9 @@ impl StallLog {
 
     /// Gives a node that has just booted the rules that are in force.
     pub(super) fn on_boot(&self, node: NodeId, linux: &Rc<Linux>) {
+        if let Some(tape) = &self.tape {
+            linux.use_tape(tape.clone());
+        }
         self.kernels.borrow_mut().insert(node, Rc::downgrade(linux));
         for ((_, id), (rule, key)) in self.rules.borrow().range((node, 0)..=(node, u32::MAX)) {
             linux.begin_stalls(*id, rule.clone(), *key);

@@ -1,15 +1,19 @@
 //! Starts a run again when it meets a busy loop, so that other threads can run in that loop.
+//!
+//! A run also starts again if it has failed because a program saw our breakpoints. It then gets none.
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use sim::code::BusyLoop;
+use sim::code::{BusyLoop, StallTape};
 use timeline::Timeline;
 
 use crate::nodes::certificates;
 use harness::TraceSink;
 use harness::report::limit::Unfinished;
+use harness::report::{Ending, RunWarning};
 use harness::{RunContext, RunResult, RunSpec};
 
 /// Each loop costs the seconds that it takes to notice it, and the run up to there.
@@ -25,18 +29,56 @@ pub(super) fn until_no_new_loop(
 ) -> Result<RunResult, Unfinished> {
     let mut spec = spec.clone();
     let trace = context.trace.take().map(|sink| Rc::new(RefCell::new(sink)));
+    let mut is_bare = false;
     loop {
+        let tape = if is_bare { StallTape::playing(BTreeMap::new()) } else { StallTape::default() };
+        spec.stall_tape = Some(tape.clone());
         let sink = trace.clone().map(|sink| Box::new(move |line: &str| sink.borrow_mut()(line)) as TraceSink);
         let (mut result, new_loop) = attempt(&spec, share(&context, sink))?;
-        let Some(busy) = new_loop.filter(|busy| add_loop(&mut spec.busy_loops, busy)) else {
+        let change = if let Some(busy) = new_loop.filter(|busy| add_loop(&mut spec.busy_loops, busy)) {
+            format!("lets other threads run at {}", busy.place)
+        } else if !is_bare && has_seen_breakpoints(&spec, &context, &result, &tape, &mut attempt) {
+            is_bare = true;
+            context.functions = None;
+            "has no stalls, because a program reads its own code".to_owned()
+        } else {
+            result.warnings.extend(is_bare.then_some(RunWarning::SeesBreakpoints));
             certificates::add_hint(&spec, &mut result);
             return Ok(result);
         };
         if let Some(sink) = &trace {
-            sink.borrow_mut()(&format!("the run starts again, and lets other threads run at {}", busy.place));
+            sink.borrow_mut()(&format!("the run starts again, and {change}"));
         }
         context.recorder.with(|old| *old = Timeline::new(&old.protocol, old.nodes, old.keep()));
     }
+}
+
+/// Whether a run that has not passed goes differently with the same stalls, but without breakpoints in its code.
+fn has_seen_breakpoints(
+    spec: &RunSpec,
+    context: &RunContext,
+    result: &RunResult,
+    tape: &StallTape,
+    attempt: &mut impl FnMut(&RunSpec, RunContext) -> Attempt,
+) -> bool {
+    let is_suspect = match &result.ending {
+        Ending::Violation(_) => true,
+        // A run that its user has stopped is undecided too.
+        Ending::Undecided(_) => context.stop_at.is_none(),
+        _ => false,
+    };
+    if !is_suspect || context.shell.is_some() || !tape.state().has_breakpoints {
+        return false;
+    }
+    let played = StallTape::playing(tape.state().stalls.clone());
+    let mut spec = spec.clone();
+    spec.stall_tape = Some(played.clone());
+    let mut unwatched = RunContext::default();
+    unwatched.stop_at = context.stop_at;
+    // A control that is cut short proves nothing, and the finding stands.
+    let Ok((control, _)) = attempt(&spec, unwatched) else { return false };
+    let is_valid = !matches!(control.ending, Ending::Limit(_)) && !played.state().lacks_register;
+    is_valid && control.report.digest != result.report.digest
 }
 
 /// Returns whether the loops have changed.
