@@ -13,6 +13,7 @@ mod float_bits;
 mod guests;
 mod help;
 mod interrupt;
+mod job_log;
 mod junit;
 mod labs;
 mod language;

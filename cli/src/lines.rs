@@ -1,5 +1,6 @@
 //! Files that are written during a run.
 
+use std::borrow::Cow;
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -8,7 +9,23 @@ use std::rc::Rc;
 
 use testbed::TraceSink;
 
+use crate::job_log;
 use crate::problem::Problem;
+
+/// A line of a trace as it is written. A guest's names may hold any character.
+///
+/// Replays hash the original. Escaping a line twice changes nothing more, so older traces can be compared.
+pub(crate) fn trace_line(line: &str) -> Cow<'_, str> {
+    let is_unsafe = |letter: char| letter.is_control() && letter != '\t';
+    if !line.contains(|letter| is_unsafe(letter) || letter == '#') {
+        return line.into();
+    }
+    let mut escaped = String::new();
+    for letter in line.chars() {
+        if is_unsafe(letter) { escaped.extend(letter.escape_default()) } else { escaped.push(letter) }
+    }
+    job_log::escape_within_line(&escaped).into()
+}
 
 /// A file written line by line. The first error is reported at the end, so it does not interrupt the run.
 #[derive(Clone)]
@@ -24,8 +41,11 @@ impl LineWriter {
         work: impl FnOnce(Option<TraceSink>) -> T,
     ) -> Result<T, Problem> {
         let lines = path.map(Self::create).transpose()?;
-        let done =
-            work(lines.clone().map(|lines| Box::new(move |line: &str| lines.write(line)) as TraceSink));
+        let done = work(
+            lines
+                .clone()
+                .map(|lines| Box::new(move |line: &str| lines.write(&trace_line(line))) as TraceSink),
+        );
         lines.map_or(Ok(()), Self::finish).map(|()| done)
     }
 

@@ -143,7 +143,7 @@ impl Problem {
             }
             Self::Scenario(ScenarioError::Invalid { diagnostics }) => {
                 for diagnostic in diagnostics {
-                    term.verbatim(OutputStream::Stderr, &render_diagnostic(diagnostic, term));
+                    term.write_styled(OutputStream::Stderr, &render_diagnostic(diagnostic, term));
                 }
             }
             Self::Replay(error) => error_line(term, error, None),
@@ -217,7 +217,7 @@ impl BadHistory {
             message,
             help,
         };
-        term.verbatim(OutputStream::Stderr, &render_diagnostic(&diagnostic, term));
+        term.write_styled(OutputStream::Stderr, &render_diagnostic(&diagnostic, term));
     }
 
     /// The general hint for this kind of error.

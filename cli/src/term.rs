@@ -2,8 +2,10 @@
 
 use std::fmt::{self, Display};
 use std::io::{self, IsTerminal, Write};
+use std::path::Path;
 use std::sync::OnceLock;
 
+use crate::job_log;
 use crate::text::sanitize;
 use crate::wrap::{self, LineFolder};
 
@@ -92,7 +94,18 @@ impl Terminal {
     /// Writes text for people. Its control characters are replaced, so no name from a file can command the terminal.
     pub(crate) fn write(&self, out: OutputStream, text: &str) {
         let text = sanitize(text);
+        let text = job_log::escape(&text);
         self.verbatim(out, &if self.colour(out) { coloured(text) } else { text });
+    }
+
+    /// Writes text that is free of untrusted control characters, and has its own colours.
+    pub(crate) fn write_styled(&self, out: OutputStream, text: &str) {
+        self.verbatim(out, &job_log::escape(text));
+    }
+
+    /// Writes our own commands to the runner of GitHub Actions, one a line.
+    pub(crate) fn annotate(&self, out: OutputStream, commands: &str) {
+        self.verbatim(out, &job_log::escape_within_line(&sanitize(commands)));
     }
 
     /// Writes output for programs to stdout.
@@ -109,12 +122,28 @@ impl Terminal {
         record_write_error(stdout.write_all(bytes).and_then(|()| stdout.flush()));
     }
 
+    /// Like [`bytes`](Self::bytes), for those of a guest. In GitHub Actions, a pipe may lead to the runner.
+    pub(crate) fn guest_bytes(&self, bytes: &[u8]) {
+        let is_file = || Path::new("/dev/stdout").is_file();
+        if !job_log::is_github() || is_file() {
+            return self.bytes(bytes);
+        }
+        let text = String::from_utf8_lossy(bytes);
+        // Binary data stays whole if it can.
+        let is_escaped = str::from_utf8(bytes).is_ok() || job_log::has_command(&text);
+        if is_escaped { self.bytes(job_log::escape(&text).as_bytes()) } else { self.bytes(bytes) }
+    }
+
     pub(crate) fn json(&self, document: &serde_json::Value) {
-        self.data(&format!("{document:#}\n"));
+        self.data(&job_log::escape_json(&format!("{document:#}\n")));
+    }
+
+    pub(crate) fn json_line(&self, value: &serde_json::Value) {
+        self.data(&job_log::escape_json(&format!("{value}\n")));
     }
 
     /// Writes text unchanged. A failed write to stdout fails the process: see [`write_error`].
-    pub(crate) fn verbatim(&self, out: OutputStream, text: &str) {
+    fn verbatim(&self, out: OutputStream, text: &str) {
         match out {
             OutputStream::Stdout => {
                 let mut stdout = io::stdout().lock();

@@ -22,7 +22,7 @@ use crate::args::{ExpectedResult, ReplayArgs};
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::guests;
-use crate::lines::LineWriter;
+use crate::lines::{LineWriter, trace_line};
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::show;
@@ -259,7 +259,7 @@ fn locate_divergence(replay: &SavedRun, digest: Digest, against: Option<&Path>) 
             .to_owned();
     if let Some(path) = against {
         let saved = fs::read_to_string(path).map_err(|error| Problem::Read(path.to_owned(), error))?;
-        let saved: Vec<String> = saved.lines().map(str::to_owned).collect();
+        let saved: Vec<String> = saved.lines().map(|line| trace_line(line).into_owned()).collect();
         return Ok(text + &render_first_difference(&saved, &now, ("saved", "now")));
     }
     match replay.trail.parting(&trail) {
@@ -308,7 +308,9 @@ fn run_traced(replay: &SavedRun) -> (Vec<String>, Trail, Digest) {
     let mut record = recorder.sink();
     let trace = Box::new(move |line: &str| {
         record(line);
-        sender.send(line.to_owned()).expect("the trace channel should stay open until the run ends");
+        sender
+            .send(trace_line(line).into_owned())
+            .expect("the trace channel should stay open until the run ends");
     });
     let report = testbed::run_spec(&replay.spec, RunContext::tracing(Some(trace))).report;
     (lines.try_iter().collect(), recorder.trail(), report.digest)

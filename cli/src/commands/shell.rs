@@ -54,7 +54,7 @@ impl Shell for UserShell {
     }
 
     fn on_output(&self, bytes: &[u8]) {
-        self.term.bytes(bytes);
+        self.term.guest_bytes(bytes);
     }
 
     fn on_error(&self, bytes: &[u8]) {

@@ -57,7 +57,7 @@ pub(super) struct SweepReport<'a> {
 pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem> {
     let work = config::load(&mut args, term);
     let mut work = work.inspect_err(|problem| {
-        term.write(Terminal::people(args.output.json.is_some()), &annotations::of_problem(problem));
+        term.annotate(Terminal::people(args.output.json.is_some()), &annotations::of_problem(problem));
         // The sweep cannot start. Still overwrite the report files, so that CI does not show an earlier sweep's
         // results. Ignore a write error here, because `problem` is the error to report.
         let _ = prepare(&args.output);
@@ -124,7 +124,7 @@ pub(super) fn prepare(output: &OutputArgs) -> Result<(), Problem> {
 pub(super) fn show(report: &SweepReport<'_>, output: &OutputArgs, term: &Terminal) -> Result<Exit, Problem> {
     let out = Terminal::people(output.json.is_some());
     json::end(report, output.json, term);
-    term.write(out, &annotations::of(&report.sweep));
+    term.annotate(out, &annotations::of(&report.sweep));
     term.write(out, &term.folder(out).text(&coverage::text(report.sweep.work, output.verbose), 4));
     term.write(out, &summary::text(report, output.verbose, out, term));
     output.junit.as_deref().map_or(Ok(()), |path| junit::write(report, path))?;

@@ -11,6 +11,7 @@ mod refusals;
 mod services;
 mod set_up;
 mod shrinking;
+mod text;
 mod tools;
 mod workloads;
 

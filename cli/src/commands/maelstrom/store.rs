@@ -104,7 +104,7 @@ impl Store {
         };
         write().map_err(|error| Problem::Write(self.folder.clone(), error))?;
         printed.sort_by_key(|(at, _)| *at);
-        printed.iter().for_each(|(_, line)| term.verbatim(OutputStream::Stderr, &(one_line(line) + "\n")));
+        printed.iter().for_each(|(_, line)| term.write(OutputStream::Stderr, &(one_line(line) + "\n")));
         Ok(())
     }
 }

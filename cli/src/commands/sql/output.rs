@@ -98,5 +98,5 @@ pub(super) fn error(
         message: format!("{error} [{}]", error.state.code()),
         help: None,
     };
-    term.verbatim(OutputStream::Stderr, &render_diagnostic_from(line, &diagnostic, term));
+    term.write_styled(OutputStream::Stderr, &render_diagnostic_from(line, &diagnostic, term));
 }

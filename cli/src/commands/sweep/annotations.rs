@@ -10,6 +10,7 @@ use testbed::sweep::Sweep;
 
 use super::{finding, notes};
 use crate::exit::Exit;
+use crate::job_log;
 use crate::problem::Problem;
 
 pub(super) fn of(sweep: &Sweep<'_>) -> String {
@@ -45,7 +46,7 @@ fn about(level: &str, scenario: Option<&Scenario>, what: &str, message: &str) ->
 
 /// Empty outside GitHub Actions.
 fn annotation(level: &str, location: Option<(&str, usize)>, title: &str, message: &str) -> String {
-    if env::var_os("GITHUB_ACTIONS").is_none_or(|value| value != "true") {
+    if !job_log::is_github() {
         return String::new();
     }
     let location = location.and_then(|(file, line)| {
