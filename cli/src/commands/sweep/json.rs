@@ -15,7 +15,7 @@ use crate::term::Terminal;
 pub(super) fn event(form: Option<JsonFormat>, term: &Terminal, name: &str, mut fields: Value) {
     if form == Some(JsonFormat::Lines) {
         fields["event"] = name.into();
-        term.data(&format!("{fields}\n"));
+        term.json_line(&fields);
     }
 }
 
