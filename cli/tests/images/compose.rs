@@ -52,6 +52,10 @@ fn mistakes_are_refused_at_their_line_with_a_remedy() {
         ("image: box\n    command: --port=1", &["compose.yaml:4:14", "the image has no entry point"]),
         ("image: box", &["the image has no command"]),
         (
+            "image: box\n    command: x\n    networks: {default: {aliases: [10.1.1.1]}}",
+            &["compose.yaml:5:36", "is an address", "`ipv4_address`"],
+        ),
+        (
             "image: box\n    command: x\n    volumes: [/proc:/host]",
             &["compose.yaml:5:", "cannot be a volume"],
         ),

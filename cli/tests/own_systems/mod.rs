@@ -10,6 +10,7 @@ mod quotes;
 mod refusals;
 mod services;
 mod set_up;
+mod shell_syntax;
 mod shrinking;
 mod text;
 mod tools;

@@ -74,7 +74,7 @@ impl<'a> Vocabulary<'a> {
     }
 
     /// That of a run with these keys of `cluster.options`.
-    pub(crate) fn of_run(options: impl IntoIterator<Item = &'a String>, commands: &'a CommandSpec) -> Self {
+    pub fn of_run(options: impl IntoIterator<Item = &'a String>, commands: &'a CommandSpec) -> Self {
         let services = commands.services.iter().map(|service| service.name.as_str());
         let mut values = placeholders(options);
         values.extend(commands.shelf.as_ref().map(|_| ShelfSpec::PLACEHOLDER));
@@ -222,7 +222,15 @@ impl Template {
         names
     }
 
-    #[cfg_attr(not(supervises), expect(dead_code, reason = "only a supervisor runs commands"))]
+    /// Its text for a single node, with each further placeholder as it is written. So no separator of a join appears.
+    pub fn sample(&self) -> String {
+        self.text(Bindings {
+            node: NodeId(1),
+            layout: &SampleCluster(1),
+            value: &|name| format!("{{{name}}}"),
+        })
+    }
+
     pub(crate) fn text(&self, bindings: Bindings<'_>) -> String {
         render(&self.0, bindings, &mut |name| (bindings.value)(name))
     }

@@ -53,6 +53,7 @@ pub(crate) mod sections;
 mod seeds;
 mod services;
 mod set;
+mod shell_syntax;
 pub(crate) mod sql;
 mod target;
 mod templates;

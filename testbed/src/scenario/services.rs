@@ -1,7 +1,7 @@
 //! The tables `[service.NAME]`: their keys, their checks, and the specs that they give.
 
 use std::collections::BTreeSet;
-use std::net::Ipv4Addr;
+use std::net::{IpAddr, Ipv4Addr};
 use std::time::Duration;
 
 use run::commands::Template;
@@ -272,9 +272,9 @@ impl TemplateReader<'_> {
             given.after_start.iter().flat_map(|list| &list.0).map(|name| name.value.clone()).collect();
         spec.post_start = given.post_start.iter().map(|hook| self.hook(hook)).collect();
         spec.hostname = given.hostname.as_ref().map(|name| self.host_name(name));
-        spec.aliases =
-            given.aliases.iter().flat_map(|list| &list.0).map(|name| self.host_name(name)).collect();
         spec.address = given.address.as_ref().and_then(|address| self.address(address));
+        let aliases = given.aliases.iter().flat_map(|list| &list.0);
+        spec.aliases = aliases.map(|name| self.alias(name, spec.address)).collect();
         spec.has_templates = given.has_templates.as_ref().is_some_and(|it| it.value);
         spec.container = self.container(&given.container);
         if spec.container.is_none() {
@@ -291,6 +291,19 @@ impl TemplateReader<'_> {
         hook.command = self.command(&given.command);
         hook.user = given.user.as_ref().map(|user| user.value.clone());
         hook
+    }
+
+    /// A resolver never looks an address up (getaddrinfo(3)), so such an alias could only repeat the service's own.
+    fn alias(&mut self, given: &Text, own: Option<Ipv4Addr>) -> String {
+        let help = match given.value.parse::<IpAddr>() {
+            Ok(ip) if ip.is_loopback() => "each machine has its own loopback: connect to the service's name",
+            Ok(ip) if own.is_none_or(|own| own != ip) => {
+                "write it as `address`, or in Compose as `ipv4_address`"
+            }
+            _ => return self.host_name(given),
+        };
+        self.refuse(&given.span, format!("an alias is a name, but `{}` is an address", given.value), help);
+        given.value.clone()
     }
 
     fn host_name(&mut self, given: &Text) -> String {

@@ -3,10 +3,12 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
+use run::commands::{Template, Vocabulary};
 use run::spec::VolumeSource;
 
 use super::Scenario;
 use super::fault::FaultTiming;
+use super::shell_syntax::{self, ShellSyntax};
 use crate::plan::KINDS;
 use crate::units::format_duration;
 
@@ -41,7 +43,31 @@ impl Scenario {
             _ => None,
         });
         let own = windows.chain(faults).chain(self.unheard_requests()).chain(self.shared_volumes());
-        self.import_warnings.iter().cloned().chain(own).chain(self.missing_volumes()).collect()
+        let own = own.chain(self.missing_volumes()).chain(self.commands_for_a_shell());
+        self.import_warnings.iter().cloned().chain(own).collect()
+    }
+
+    fn commands_for_a_shell(&self) -> BTreeSet<(String, &'static str)> {
+        let Some(commands) = self.commands() else { return BTreeSet::new() };
+        let options = self.file.cluster.options.0.value.as_table().into_iter().flat_map(|table| table.keys());
+        let known = Vocabulary::of_run(options, commands);
+        let warning = |text: &String, is_whole: bool| {
+            let text = Template::parse_with(text, &known).ok()?.sample();
+            let program = text.split_whitespace().next()?.rsplit('/').next()?;
+            let place = if is_whole { program } else { "first-flags" };
+            Some(match shell_syntax::find(&text)? {
+                ShellSyntax::Word(word) => (
+                    format!("`{place}` gets `{}` as plain text", word.lines().next()?),
+                    "commands run without a shell: write sh -c '…', or quote the word",
+                ),
+                ShellSyntax::Line(word) => (
+                    format!("`{place}` gets the line of `{word}` as arguments"),
+                    "commands run without a shell: write sh -c '…', or indent the line",
+                ),
+            })
+        };
+        let flags = commands.first_flags().filter_map(|text| warning(text, false));
+        commands.commands().filter_map(|text| warning(text, true)).chain(flags).collect()
     }
 
     fn missing_volumes(&self) -> Option<(String, &'static str)> {

@@ -1,0 +1,32 @@
+//! Keys that would silently do less than they seem to.
+
+use super::{IDLE, run, scenario};
+use crate::binaries::has;
+
+#[test]
+fn shell_syntax_in_any_command_warns_and_still_runs() {
+    let Some(dir) = scenario("shell-syntax", "") else { return };
+    let keys = r#"
+operator.poke.command = 'true $OPERATOR'
+[service.idle]
+command = "sh -c 'sleep 1000; true' {nodes|;|{name}}"
+first-flags = '>flags'
+setup = 'true setup|wc'
+ready.command = 'true ready&'
+[test]
+run = 'echo checking; false'
+finally = "true\nfalse""#;
+    let warnings = run(&dir, keys).exits(0).err;
+    has(&warnings, &["`echo` gets `checking;` as plain text", "the line of `false`", "sh -c"]);
+    has(&warnings, &["`$OPERATOR`", "`first-flags` gets `>flags`", "`setup|wc`", "`ready&`"]);
+    assert_eq!(warnings.matches("without a shell").count(), 6, "{warnings}");
+}
+
+#[test]
+fn an_address_is_no_alias() {
+    let Some(dir) = scenario("alias", "") else { return };
+    let with = |keys| run(&dir, &format!("{IDLE}{keys}"));
+    has(&with("aliases = ['db', '127.0.0.1']").exits(2).err, &["s.toml:5:18", "its own loopback"]);
+    has(&with("aliases = '10.1.1.1'").exits(2).err, &["is an address", "`address`"]);
+    with("aliases = '10.1.1.1'\naddress = '10.1.1.1'").exits(0);
+}
