@@ -8,6 +8,7 @@ use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
 use testbed::TraceSink;
+use testbed::bundle::claim_output;
 
 use crate::job_log;
 use crate::problem::Problem;
@@ -50,6 +51,7 @@ impl LineWriter {
     }
 
     pub(crate) fn create(path: &Path) -> Result<Self, Problem> {
+        claim_output(path);
         let file = File::create(path).map_err(|error| Problem::Write(path.to_owned(), error))?;
         let state = Rc::new(RefCell::new((BufWriter::new(file), Ok(()))));
         Ok(Self { path: path.to_owned(), state })

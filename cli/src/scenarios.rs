@@ -1,14 +1,18 @@
 //! Loads scenario files by path and built-in scenarios by name.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 
+use testbed::bundle::Moment;
 use testbed::checker::formats::text;
 use testbed::scenario::{Scenario, ScenarioError, nearest, with_part};
+use testbed::twice::describe_changes;
 
 use crate::file_kind::FileKind;
 use crate::guests;
 use crate::problem::{Problem, warn};
+use crate::text::one_line;
 
 /// The repository's `scenarios` folder as sorted pairs of name, such as `raft/swarm`, and text.
 pub(crate) static BUILT_IN: &[(&str, &str)] = include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
@@ -42,6 +46,16 @@ pub(crate) fn examine(scenario: &Scenario) -> Result<(), Problem> {
         warn(&format!("{}: {what}", scenario.name()), help);
     }
     guests::require_of(scenario)
+}
+
+/// Warns if the runs of a sweep have not all seen the same files.
+pub(crate) fn warn_of_changed_files(scenarios: &[Scenario]) {
+    let hosts = scenarios.iter().filter_map(Scenario::commands).map(|commands| &commands.host);
+    let paths = BTreeSet::from_iter(hosts.flat_map(|host| host.changes_since(Moment::default())));
+    if let Some(change) = describe_changes(&Vec::from_iter(paths)) {
+        let help = "earlier runs saw another version: sweep again, and leave it unchanged";
+        warn(&one_line(&format!("{change} during the sweep")), help);
+    }
 }
 
 /// The text of a scenario file or, if no such file exists, of the built-in scenario with that name.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use testbed::RunSpec;
+use testbed::bundle::claim_output;
 use testbed::show::{self, Filter, Logging};
 use testbed::timeline::{Keep, Timeline, What};
 use testbed::view::export;
@@ -69,6 +70,7 @@ pub(crate) fn svg(text: &str) -> Result<PathBuf, &'static str> {
 /// Checks that a file is writable without changing it, so that a bad path is reported before the work.
 pub(crate) fn prepare(path: &Path) -> Result<(), Problem> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    claim_output(path);
     let tried = match path.exists() {
         true => File::options().append(true).open(path),
         false => fs::create_dir_all(folder).and_then(|()| tempfile::tempfile_in(folder)),

@@ -2,8 +2,10 @@
 
 use std::cell::RefCell;
 use std::fmt::{self, Write as _};
+use std::path::PathBuf;
 use std::rc::Rc;
 
+use bundle::{Host, Moment};
 use run::{RunContext, RunSpec};
 use timeline::{Keep, Recorder, Timeline, What};
 
@@ -61,6 +63,32 @@ pub(crate) fn watched<T>(spec: &RunSpec, run: impl FnOnce(RunContext) -> T) -> T
 /// Whether two runs of a spec were the same.
 pub fn agree(one: &Report, other: &Report) -> bool {
     one.digest == other.digest && one.verdict == other.verdict
+}
+
+/// Tells whether a change of the host's files explains why two runs differ. Start it before the first.
+#[derive(Debug)]
+pub struct HostWatch(Option<(Host, Moment)>);
+
+impl HostWatch {
+    /// Watches the files that the commands of a spec look at.
+    pub fn start(spec: &RunSpec) -> Self {
+        Self(spec.system.commands.as_ref().map(|commands| (commands.host.clone(), commands.host.now())))
+    }
+
+    /// The files that have changed since, as a sentence. `None` if there is none.
+    pub fn change(&self) -> Option<String> {
+        let (host, start) = self.0.as_ref()?;
+        describe_changes(&host.changes_since(*start))
+    }
+}
+
+/// Names the first of some changed files, if there is one.
+pub fn describe_changes(paths: &[PathBuf]) -> Option<String> {
+    Some(match paths {
+        [] => return None,
+        [only] => format!("{} changed", only.display()),
+        [first, more @ ..] => format!("{} and {} more changed", first.display(), more.len()),
+    })
 }
 
 /// Where the runs of a spec diverge. Its text lists the usual causes and fixes.

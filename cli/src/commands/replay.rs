@@ -13,6 +13,7 @@ use testbed::replay::{ReplayFile, SavedRun};
 use testbed::report::Fired;
 use testbed::timeline::sentence::rounded_time;
 use testbed::trail::{Recorder, Trail};
+use testbed::twice::HostWatch;
 use testbed::view::page::Chapter;
 use testbed::{Digest, Report, RunContext, RunResult};
 
@@ -94,6 +95,7 @@ fn replay_run(
 ) -> Result<(Exit, Value), Problem> {
     let refreshed = if args.refresh { refresh::run(&args.nearby, file, replay, term)? } else { None };
     let replay = refreshed.as_ref().and_then(|outcome| outcome.replay.as_ref()).unwrap_or(replay);
+    let watch = HostWatch::start(&replay.spec);
     let (run, timeline) = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let context = RunContext::tracing(trace);
         args.view.run(&replay.spec, context, &mut || None, term).expect("a run without limits should finish")
@@ -127,7 +129,7 @@ fn replay_run(
         text += &divergence(replay, report, out, term);
         // Another binary explains a divergence better than a trace does.
         if !args.refresh && differences.is_empty() {
-            text += &locate_divergence(replay, report.digest, args.against.as_deref())?;
+            text += &locate_divergence(replay, report.digest, &watch, args.against.as_deref())?;
         }
         Exit::Diverged
     };
@@ -246,10 +248,18 @@ const CONTEXT_EVENTS: usize = 10;
 
 /// Reports where the run diverged from the saved one. The position is exact if this binary is nondeterministic or the
 /// saved trace is available. Otherwise it is as precise as the replay's trail allows.
-fn locate_divergence(replay: &SavedRun, digest: Digest, against: Option<&Path>) -> Result<String, Problem> {
+fn locate_divergence(
+    replay: &SavedRun,
+    digest: Digest,
+    watch: &HostWatch,
+    against: Option<&Path>,
+) -> Result<String, Problem> {
     let (now, trail, again) = run_traced(replay);
     let (later, _, later_digest) = run_traced(replay);
     if again != digest || later_digest != digest || now != later {
+        if let Some(change) = watch.change() {
+            return Ok(format!("differs     {change} during the replay\n"));
+        }
         let sides = render_first_difference(&now, &later, ("one run", "another"));
         return Ok(format!("not deterministic: two runs of this binary differ\n{sides}"));
     }

@@ -33,6 +33,7 @@ use testbed::units::format_duration;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::problem::Problem;
+use crate::scenarios;
 use crate::stopwatch::Stopwatch;
 use crate::term::Terminal;
 use crate::text::command_line;
@@ -107,6 +108,7 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
     let took = watch.elapsed();
     let go_on = go_on(&args, &sweep, took);
     let report = SweepReport { sweep, took, go_on };
+    scenarios::warn_of_changed_files(&work.scenarios);
     let exit = show(&report, &args.output, term)?;
     if args.pack {
         bundles::write(&report.sweep, Terminal::people(args.output.json.is_some()), term);

@@ -6,6 +6,7 @@ mod commands;
 mod examples;
 mod faults;
 mod linux;
+mod host_files;
 mod quotes;
 mod refusals;
 mod services;

@@ -15,6 +15,7 @@ use crate::index::{
 };
 use crate::live::{self, ThisMachine};
 use crate::source::Source;
+use crate::watch::Moment;
 
 /// The most links in one path (path_resolution(7)).
 const LINKS_MAX: u32 = 40;
@@ -33,7 +34,7 @@ pub struct Host {
 
 impl Default for Host {
     fn default() -> Self {
-        Self { source: Arc::new(ThisMachine), record: None, image: None }
+        Self { source: Arc::new(ThisMachine::default()), record: None, image: None }
     }
 }
 
@@ -56,6 +57,33 @@ impl Host {
         let working_folder = Name(live::working_folder());
         let search_path = live::search_path().into_iter().map(Name).collect();
         Self::with(Index { working_folder, search_path, ..Index::default() }, None)
+    }
+
+    /// This machine, without the files that Seedbed has written in the listings within and above a project's folder.
+    /// A program that knows the name of such a file can still open it.
+    pub fn hiding_output_near(project: &Path) -> Self {
+        let project = Self::default().resolve_partly(project);
+        Self { source: Arc::new(ThisMachine::hiding_output_near(project)), ..Self::default() }
+    }
+
+    /// Like [`recording`](Self::recording), with the answers of this live host.
+    pub fn to_recording(&self) -> Self {
+        Self { source: Arc::clone(&self.source), ..Self::recording() }
+    }
+
+    /// The present, for [`changes_since`](Self::changes_since).
+    pub fn now(&self) -> Moment {
+        self.source.watch().map(|watch| watch.now()).unwrap_or_default()
+    }
+
+    /// The paths that it was asked about, and has found changed after a moment. This looks at each of them again.
+    pub fn changes_since(&self, moment: Moment) -> Vec<PathBuf> {
+        let paths = self.source.watch().map(|watch| watch.paths()).unwrap_or_default();
+        for path in paths {
+            // The look-up notes a change, and a missing file is one.
+            let _ = self.source.status(&path);
+        }
+        self.source.watch().map(|watch| watch.changes_since(moment)).unwrap_or_default()
     }
 
     pub(crate) fn with(index: Index, cache: Option<Cache>) -> Self {

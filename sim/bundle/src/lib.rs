@@ -19,9 +19,11 @@ mod host;
 mod images;
 mod index;
 mod live;
+mod own_output;
 mod source;
 #[cfg(all(test, unix))]
 mod tests;
+mod watch;
 
 pub use archive::Bundle;
 pub use cache::cache_folder;
@@ -30,3 +32,5 @@ pub use host::Host;
 #[cfg(feature = "images")]
 pub use images::image_store;
 pub use index::{EntryKind, Status};
+pub use own_output::{TEMPORARY_PREFIX, claim_output};
+pub use watch::Moment;

@@ -2,12 +2,15 @@
 
 use std::fs::{self, File, FileType, Metadata};
 use std::path::{Path, PathBuf};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::{env, io};
 
 use sha2::{Digest as _, Sha256};
 
 use crate::index::{Content, EntryKind, Listing, NOT_FOUND, Name, Status};
+use crate::own_output;
 use crate::source::Source;
+use crate::watch::{Version, Watch};
 
 pub(crate) fn working_folder() -> PathBuf {
     env::current_dir().unwrap_or_else(|_| "/".into())
@@ -26,11 +29,28 @@ fn kind_of(file_type: FileType) -> Option<EntryKind> {
     }
 }
 
-pub(crate) struct ThisMachine;
+#[derive(Default)]
+pub(crate) struct ThisMachine {
+    /// The listings within and above this resolved folder omit our own output.
+    project: Option<PathBuf>,
+    watch: Mutex<Watch>,
+}
+
+impl ThisMachine {
+    pub(crate) fn hiding_output_near(project: PathBuf) -> Self {
+        Self { project: Some(project), ..Self::default() }
+    }
+
+    fn locked_watch(&self) -> MutexGuard<'_, Watch> {
+        self.watch.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 impl Source for ThisMachine {
     fn status(&self, path: &Path) -> io::Result<Status> {
-        let metadata = fs::symlink_metadata(path)?;
+        let metadata = fs::symlink_metadata(path);
+        self.locked_watch().see_version(path, Version::of(metadata.as_ref().ok()));
+        let metadata = metadata?;
         let kind = kind_of(metadata.file_type()).ok_or(io::Error::from_raw_os_error(NOT_FOUND))?;
         let (mode, modified) = mode_and_time(&metadata);
         let status =
@@ -49,12 +69,20 @@ impl Source for ThisMachine {
             let entry = entry?;
             listing.extend(kind_of(entry.file_type()?).map(|kind| (Name(entry.file_name().into()), kind)));
         }
+        if self.project.as_ref().is_some_and(|it| folder.starts_with(it) || it.starts_with(folder)) {
+            listing.retain(|(name, _)| !own_output::is_own(&folder.join(&name.0)));
+        }
         listing.sort_by(|(one, _), (other, _)| one.cmp(other));
+        self.locked_watch().see_listing(folder, &listing);
         Ok(listing)
     }
 
     fn content_path(&self, path: &Path) -> io::Result<PathBuf> {
         Ok(path.to_owned())
+    }
+
+    fn watch(&self) -> Option<MutexGuard<'_, Watch>> {
+        Some(self.locked_watch())
     }
 }
 

@@ -23,9 +23,18 @@ impl SavedRun {
     pub fn packed(&self) -> Self {
         let mut copy = self.clone();
         if !copy.is_bundle() {
-            copy.set_host(&Host::recording());
+            copy.set_host(&self.host().to_recording());
         }
         Self::record(copy.scenario, copy.spec)
+    }
+
+    /// Follows a change of the folder, or the reading of a file.
+    pub(super) fn renew_live_host(&mut self) {
+        let Some(commands) = self.spec.system.commands.as_mut().filter(|it| it.host.is_live()) else {
+            return;
+        };
+        commands.use_live_host();
+        self.set_host(&self.host());
     }
 
     fn set_host(&mut self, host: &Host) {

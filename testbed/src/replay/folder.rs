@@ -23,6 +23,7 @@ impl SavedRun {
         self.scenario.file = moved(&self.scenario.file, &old, &folder);
         self.move_fingerprints(&old, &folder);
         self.is_stray = false;
+        self.renew_live_host();
     }
 
     /// Makes its commands use this user's shelf.

@@ -338,6 +338,7 @@ impl ReplayFile {
         let mut file = Self::parse(name, &text)?;
         match &mut file {
             Self::Run(run) => {
+                run.renew_live_host();
                 run.locate_folder(path);
                 #[cfg(feature = "commands")]
                 run.locate_shelf();

@@ -147,6 +147,8 @@ pub(super) fn spec(file: &File, sources: &SourceTexts, problems: &mut ProblemLis
     let mut reader = TemplateReader { known, used: Some(Vec::new()), problems };
     let mut spec = CommandSpec::default();
     spec.folder = folder_of(sources.file());
+    spec.hides_own_output = true;
+    spec.use_live_host();
     spec.install = cluster.install.as_ref().map(|install| install.value.clone());
     // The scenario of a replay or a built-in one has no file, and so no folder to look into.
     let here = Path::new(sources.file()).is_file().then(|| spec.folder.clone());

@@ -131,6 +131,7 @@ pub fn save_with(path: &Path, fill: &dyn Fn(&mut dyn Write) -> io::Result<()>) -
     let refuse = |cause| ReplayError::Io { path: path.display().to_string(), cause };
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let write = || {
+        bundle::claim_output(path);
         fs::create_dir_all(folder)?;
         let mut file = temp_file_builder().tempfile_in(folder)?;
         fill(&mut file)?;
@@ -143,7 +144,7 @@ pub fn save_with(path: &Path, fill: &dyn Fn(&mut dyn Write) -> io::Result<()>) -
 /// Builds a temporary file with the permissions of an ordinary new file.
 fn temp_file_builder() -> Builder<'static, 'static> {
     let mut builder = Builder::new();
-    builder.prefix(".seedbed-");
+    builder.prefix(bundle::TEMPORARY_PREFIX);
     #[cfg(unix)]
     builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
     builder

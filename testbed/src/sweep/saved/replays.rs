@@ -31,6 +31,7 @@ pub struct ReplayFolder {
 impl ReplayFolder {
     /// A folder that is created with its first replay.
     pub(super) fn at(path: &Path, version: &str) -> Self {
+        bundle::claim_output(path);
         Self { path: path.to_owned(), version: version.to_owned(), is_new: !path.exists() }
     }
 
@@ -42,7 +43,8 @@ impl ReplayFolder {
         let folder = Self::at(path, version);
         let probe = || {
             fs::create_dir_all(path)?;
-            tempfile::NamedTempFile::new_in(path)?.write_all(&[0; PROBE_BYTES])
+            tempfile::NamedTempFile::with_prefix_in(bundle::TEMPORARY_PREFIX, path)?
+                .write_all(&[0; PROBE_BYTES])
         };
         probe().map_err(|cause| SweepError::NoRoomForReplays { folder: path.to_owned(), cause })?;
         Ok(folder)

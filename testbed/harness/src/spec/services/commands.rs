@@ -20,6 +20,9 @@ pub struct CommandSpec {
     /// The machine whose files the commands read: this one, or that of a bundle.
     #[serde(skip)]
     pub host: Host,
+    /// Whether the listings near that folder omit Seedbed's own output. See [`CommandSpec::use_live_host`].
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hides_own_output: bool,
     /// The command that installs a missing program.
     pub install: Option<String>,
     /// The commands of a node that has none of its own.
@@ -48,6 +51,12 @@ pub struct CommandSpec {
 }
 
 impl CommandSpec {
+    /// Makes it read this machine's files, as its folder and its settings demand.
+    pub fn use_live_host(&mut self) {
+        self.host =
+            if self.hides_own_output { Host::hiding_output_near(&self.folder) } else { Host::default() };
+    }
+
     /// The commands of the node with this number.
     pub fn of_node(&self, number: u16) -> &NodeCommands {
         self.of_nodes.get(&number).unwrap_or(&self.usual)
