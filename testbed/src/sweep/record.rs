@@ -157,6 +157,7 @@ impl RunRecord {
         };
         let mut context = RunContext::default();
         context.functions.clone_from(&work.functions);
+        let host = twice::HostWatch::start(&spec);
         let mut record = run(context);
         let is_violation = record.new_signature().is_some();
         let number = (number != seed.0).then_some(number);
@@ -180,6 +181,12 @@ impl RunRecord {
                     record.unstable = !record.agrees_with(&second);
                     record.replay = second.replay;
                 }
+            }
+            // Either run may have read half a file, so neither says anything about the program.
+            if record.unstable
+                && let Some(change) = host.change()
+            {
+                record = Self::unfinished(format!("{change} while it ran"));
             }
         }
         Ok(of_task(record))
