@@ -311,6 +311,7 @@ fn schema_lists_every_key_and_requires_only_the_scenario_name() {
             "operator",
             "placement",
             "row",
+            "save-variables",
             "service",
             "setup-within",
             "swarm",

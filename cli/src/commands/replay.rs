@@ -4,6 +4,7 @@
 //! rerun, to distinguish nondeterminism from a change in Seedbed or in the code under test. With `--expect pass`, only
 //! the new verdict counts, and that of [nearby runs](super::nearby).
 
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::sync::mpsc;
@@ -28,6 +29,7 @@ use crate::problem::Problem;
 use crate::scenarios;
 use crate::show;
 use crate::term::{OutputStream, Style, Terminal};
+use crate::text::one_line;
 use crate::version::VERSION;
 use crate::views::VisualizationWriter;
 use crate::wrap::LineFolder;
@@ -204,6 +206,9 @@ fn notes(replay: &SavedRun, folder: LineFolder) -> String {
             .map(|it| format!("branch      at {} with seed {}\n", rounded_time(it.at), it.seed)),
     );
     text += &saved_by(&replay.seedbed);
+    if let Some(names) = variable_names(replay) {
+        text += &format!("variables   {names}, as they are set now\n");
+    }
     if replay.is_bundle() {
         return text;
     }
@@ -214,6 +219,12 @@ fn notes(replay: &SavedRun, folder: LineFolder) -> String {
         _ => {}
     }
     text
+}
+
+fn variable_names(replay: &SavedRun) -> Option<String> {
+    let variables = replay.spec.system.commands.as_ref()?.variables.values();
+    let names = BTreeSet::from_iter(variables.map(|variable| variable.name.as_str()));
+    (!names.is_empty()).then(|| one_line(&Vec::from_iter(names).join(", ")))
 }
 
 /// The Seedbed version that saved the replay, and the current one if it differs.
@@ -263,10 +274,12 @@ fn locate_divergence(
         let sides = render_first_difference(&now, &later, ("one run", "another"));
         return Ok(format!("not deterministic: two runs of this binary differ\n{sides}"));
     }
-    let mut text =
-        "this binary gives the same digest each time: the code has changed since the replay was saved\n\
+    // A replay has no hash of a variable's value, because that would confirm a guess.
+    let cause = if variable_names(replay).is_some() { "a variable or the code" } else { "the code" };
+    let mut text = format!(
+        "this binary gives the same digest each time: {cause} has changed since the replay was saved\n\
          `seedbed replay FILE --refresh` searches for a new run with the same finding\n"
-            .to_owned();
+    );
     if let Some(path) = against {
         let saved = fs::read_to_string(path).map_err(|error| Problem::Read(path.to_owned(), error))?;
         let saved: Vec<String> = saved.lines().map(|line| trace_line(line).into_owned()).collect();

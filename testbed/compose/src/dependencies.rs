@@ -88,7 +88,7 @@ pub(crate) fn resolve(
 }
 
 fn find(reference: &Reference, roster: &Roster<'_>, report: &Report) -> Result<Option<usize>, Problem> {
-    let Located { value: name, span } = &reference.dependency.service;
+    let Located { value: name, span, .. } = &reference.dependency.service;
     match roster.get(name.as_str()) {
         Some(Presence::Enabled(index)) => Ok(Some(*index)),
         Some(Presence::OutsideProfiles) if reference.is_required => {

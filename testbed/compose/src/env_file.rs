@@ -20,14 +20,15 @@ pub(crate) struct EnvFile<'a> {
 }
 
 impl EnvFile<'_> {
-    /// Adds the file's variables to `values`. A `$NAME` comes from `outer`, or else from `values`.
+    /// Adds the file's variables to `values`. A `$NAME` comes from `outer`, or else from `values`. Returns their names.
     pub(crate) fn read(
         &self,
         outer: Variables<'_>,
         values: &mut BTreeMap<String, String>,
-    ) -> Result<(), Problem> {
+    ) -> Result<Vec<String>, Problem> {
+        let mut names = Vec::new();
         if outer.is_exhausted() {
-            return Ok(());
+            return Ok(names);
         }
         let path = self.path.display();
         let text = load(self.path).map_err(|error| {
@@ -44,7 +45,10 @@ impl EnvFile<'_> {
             let before = rest;
             let lookup = |name: &str| (outer.lookup)(name).or_else(|| values.get(name).cloned());
             match self.statement(&mut rest, Variables { lookup: &lookup, ..outer }) {
-                Ok(assignment) => values.extend(assignment),
+                Ok(assignment) => {
+                    names.extend(assignment.iter().map(|(name, _)| name.clone()));
+                    values.extend(assignment);
+                }
                 Err(problem) => {
                     let message = format!("{path}:{line}: {}", problem.message);
                     outer.report.refuse(Problem { message, ..problem });
@@ -53,7 +57,7 @@ impl EnvFile<'_> {
             assert!(rest.len() < before.len(), "a statement must consume input");
             line += before[..before.len() - rest.len()].matches('\n').count();
         }
-        Ok(())
+        Ok(names)
     }
 
     /// Consumes one line, or several if a quoted value spans them.

@@ -1,23 +1,27 @@
 //! Combines a service's `env_file` and `environment`.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::context::Context;
 use crate::env_file::EnvFile;
+use crate::insertion::Expansion;
 use crate::keys::{self, Fields};
 use crate::node::Node;
 use crate::variables::Variables;
 use crate::{Problem, mounts};
 
-pub(crate) fn read(service: Fields<'_>, context: &Context<'_>) -> BTreeMap<String, String> {
+pub(crate) fn read(service: Fields<'_>, context: &Context<'_>) -> BTreeMap<String, Expansion> {
     let outer = context.variables;
     let own = service.read("environment", |node| own_values(node, outer)).unwrap_or_default();
     // Compose lets an env file refer to `environment`.
-    let lookup = |name: &str| (outer.lookup)(name).or_else(|| own.get(name)?.clone());
+    let lookup = |name: &str| (outer.lookup)(name).or_else(|| Some(own.get(name)?.as_ref()?.text.clone()));
     let variables = Variables { lookup: &lookup, ..outer };
+    let mut of_files = BTreeMap::new();
     let mut values = BTreeMap::new();
     for node in service.one_or_many("env_file") {
-        context.report.check(read_file(node, context, variables, &mut values));
+        values.extend(
+            context.report.check(read_file(node, context, variables, &mut of_files)).unwrap_or_default(),
+        );
     }
     for (name, value) in own {
         match value {
@@ -29,27 +33,30 @@ pub(crate) fn read(service: Fields<'_>, context: &Context<'_>) -> BTreeMap<Strin
     values
 }
 
-fn own_values(node: &Node, variables: Variables<'_>) -> Result<BTreeMap<String, Option<String>>, Problem> {
+fn own_values(node: &Node, variables: Variables<'_>) -> Result<BTreeMap<String, Option<Expansion>>, Problem> {
     let mut values = BTreeMap::new();
     for (name, written) in node.assignments()? {
         let value = match written.value {
             Some(_) if name.is_empty() => {
                 return Err(Problem::new(&written.span, "the variable has no name", "write `NAME=value`"));
             }
-            Some(value) => Some(value.to_owned()),
-            None => variables.get(name, &written.span)?,
+            Some(value) => Some(Expansion { text: value.to_owned(), insertions: written.insertions }),
+            None => {
+                variables.get(name, &written.span)?.map(|value| Expansion::of_variable(name, value, None))
+            }
         };
         values.insert(name.to_owned(), value);
     }
     Ok(values)
 }
 
+/// Adds to `values`, and returns those that this file sets.
 fn read_file(
     node: &Node,
     context: &Context<'_>,
     variables: Variables<'_>,
     values: &mut BTreeMap<String, String>,
-) -> Result<(), Problem> {
+) -> Result<Vec<(String, Expansion)>, Problem> {
     let mut name = node;
     let mut is_required = true;
     let mut is_raw = false;
@@ -59,9 +66,16 @@ fn read_file(
         is_required = fields.read("required", Node::boolean).unwrap_or(true);
         is_raw = fields.read("format", |format| format.choice(&[("raw", true)])).unwrap_or(false);
     }
-    let path = context.folder.join(mounts::host_path(name.text()?, name, context)?);
+    let written = mounts::host_path(name.text()?, name, context)?;
+    let path = context.folder.join(&written);
     if !is_required && !path.exists() {
-        return Ok(());
+        return Ok(Vec::new());
     }
-    EnvFile { path: &path, span: &name.span, is_raw }.read(variables, values)
+    let names =
+        BTreeSet::from_iter(EnvFile { path: &path, span: &name.span, is_raw }.read(variables, values)?);
+    let entry = |name: String| {
+        let value = Expansion::of_variable(&name, values[&name].clone(), Some(written.clone()));
+        (name, value)
+    };
+    Ok(names.into_iter().map(entry).collect())
 }

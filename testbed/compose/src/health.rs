@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::node::{Node, Value};
 use crate::report::Report;
-use crate::{HealthCheck, Located, Problem, duration, keys};
+use crate::{HealthCheck, Insertion, Located, Problem, duration, keys};
 
 /// The defaults of `HEALTHCHECK` in the Dockerfile reference. Zero also selects them.
 const INTERVAL: Duration = Duration::from_secs(30);
@@ -24,10 +24,17 @@ pub(crate) fn read(node: &Node, report: &Report) -> Result<Located<HealthCheck>,
         timeout,
         patience: attempt.saturating_mul(retries).saturating_add(time("start_period").unwrap_or_default()),
     };
+    let mut insertions = Vec::new();
     if let Some(test) = fields.get("test") {
         read_test(test, &mut check)?;
+        // The file's words and the command's end alike.
+        let length = check.command.as_ref().map_or(0, Vec::len);
+        let written = test.list().map_or(test.one_or_many(), |words| words.get(1..).unwrap_or_default());
+        for (argument, word) in (0..length).rev().zip(written.iter().rev()) {
+            insertions.extend(word.insertions.iter().map(|it| Insertion { argument, ..it.clone() }));
+        }
     }
-    Ok(node.locate(check))
+    Ok(Located { insertions, ..node.locate(check) })
 }
 
 fn read_test(node: &Node, check: &mut HealthCheck) -> Result<(), Problem> {

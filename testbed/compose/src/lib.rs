@@ -24,6 +24,7 @@ mod duration;
 mod env_file;
 mod environment;
 mod health;
+mod insertion;
 mod keys;
 mod limits;
 mod model;
@@ -41,8 +42,10 @@ mod variables;
 mod words;
 mod yaml;
 
+pub use insertion::Insertion;
 pub use model::{
     Condition, Dependency, HealthCheck, Hook, Located, Mount, MountSource, Project, Restart, Service, Span,
 };
-pub use project::read;
+pub use project::{read, read_env_file};
 pub use report::{Problem, Warning};
+pub use words::words_of;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::Warning;
+use crate::{Insertion, Warning};
 
 /// Bytes of the Compose file's text. Both ends lie between characters.
 pub type Span = Range<usize>;
@@ -19,6 +19,8 @@ pub struct Located<T> {
     pub value: T,
     /// For a value from an alias or a merge, this lies at the anchor.
     pub span: Span,
+    /// The parts that come from variables, if the value is a command or has one.
+    pub insertions: Vec<Insertion>,
 }
 
 /// A whole Compose file.
@@ -47,6 +49,10 @@ pub struct Service {
     pub command: Option<Located<Vec<String>>>,
     /// `environment`, on top of `env_file`.
     pub environment: BTreeMap<String, String>,
+    /// The parts of those values that come from variables or env files.
+    pub environment_insertions: BTreeMap<String, Vec<Insertion>>,
+    /// The variables in its image, names, users and paths. Their ranges refer to the Compose file's own strings.
+    pub other_insertions: Vec<Insertion>,
     /// `hostname`.
     pub hostname: Option<Located<String>>,
     /// Its other names, each once: `container_name`, its networks' `aliases`, and those in `links` to it.

@@ -3,12 +3,14 @@
 use std::slice;
 use std::str::FromStr;
 
-use crate::{Located, Problem, Span};
+use crate::{Insertion, Located, Problem, Span, insertion};
 
 #[derive(Clone)]
 pub(crate) struct Node {
     pub(crate) value: Value,
     pub(crate) span: Span,
+    /// Those of its text.
+    pub(crate) insertions: Vec<Insertion>,
 }
 
 #[derive(Clone)]
@@ -26,8 +28,21 @@ pub(crate) type Entry = (Located<String>, Node);
 pub(crate) type Assignment<'a> = (&'a str, Located<Option<&'a str>>);
 
 impl Node {
+    pub(crate) fn new(value: Value, span: Span) -> Self {
+        Self { value, span, insertions: Vec::new() }
+    }
+
+    /// The insertions of all its texts.
+    pub(crate) fn all_insertions(&self) -> Vec<Insertion> {
+        match &self.value {
+            Value::List(items) => items.iter().flat_map(Self::all_insertions).collect(),
+            Value::Mapping(entries) => entries.iter().flat_map(|(_, node)| node.all_insertions()).collect(),
+            _ => self.insertions.clone(),
+        }
+    }
+
     pub(crate) fn locate<T>(&self, value: T) -> Located<T> {
-        Located { value, span: self.span.clone() }
+        Located { value, span: self.span.clone(), insertions: Vec::new() }
     }
 
     pub(crate) fn problem(&self, message: impl Into<String>, help: impl Into<String>) -> Problem {
@@ -117,7 +132,7 @@ impl Node {
         if let Value::Mapping(entries) = &self.value {
             return Ok(entries.clone());
         }
-        let entry = |item: &Node| Ok((item.string()?, Node { value: Value::Null, span: item.span.clone() }));
+        let entry = |item: &Node| Ok((item.string()?, Node::new(Value::Null, item.span.clone())));
         self.list()?.iter().map(entry).collect()
     }
 
@@ -128,14 +143,20 @@ impl Node {
             for item in items {
                 let text = item.text()?;
                 assignments.push(match text.split_once('=') {
-                    Some((name, value)) => (name, item.locate(Some(value))),
+                    Some((name, value)) => {
+                        let insertions = insertion::after(&item.insertions, name.len() + 1);
+                        (name, Located { insertions, ..item.locate(Some(value)) })
+                    }
                     None => (text, item.locate(None)),
                 });
             }
         } else {
             for (key, node) in self.entries()? {
                 let value = if node.is_null() { None } else { Some(node.text()?) };
-                assignments.push((key.value.as_str(), node.locate(value)));
+                assignments.push((
+                    key.value.as_str(),
+                    Located { insertions: node.insertions.clone(), ..node.locate(value) },
+                ));
             }
         }
         Ok(assignments)

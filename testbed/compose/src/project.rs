@@ -12,7 +12,7 @@ use crate::report::Report;
 use crate::variables::{Lookup, Variables};
 use crate::{Problem, Project, Service, keys, limits, networks, service, yaml};
 
-const NAME_VARIABLE: &str = "COMPOSE_PROJECT_NAME";
+pub(crate) const NAME_VARIABLE: &str = "COMPOSE_PROJECT_NAME";
 
 /// Compose merges these into the main file unasked.
 const OVERRIDE_FILES: [&str; 4] = [
@@ -52,6 +52,24 @@ pub fn read(
         }
         _ => Err(report.into_problems()),
     }
+}
+
+/// The variables of a service's `env_file`, or with `None` those of `.env`. The other arguments are those of [`read`].
+///
+/// A file or a line that cannot be read sets none.
+pub fn read_env_file(
+    folder: &Path,
+    file: Option<&Path>,
+    variable: &dyn Fn(&str) -> Option<String>,
+) -> BTreeMap<String, String> {
+    let variables = Variables { lookup: variable, used_bytes: &Cell::new(0), report: &Report::default() };
+    let defaults = dot_env(folder, variables).unwrap_or_default();
+    let Some(file) = file else { return defaults };
+    let lookup = |key: &str| variable(key).or_else(|| defaults.get(key).cloned());
+    let file = EnvFile { path: &folder.join(file), span: &(0..0), is_raw: false };
+    let mut values = BTreeMap::new();
+    variables.report.check(file.read(Variables { lookup: &lookup, ..variables }, &mut values));
+    values
 }
 
 fn project(text: &str, folder: &Path, process: Lookup<'_>, report: &Report) -> Result<Project, Problem> {

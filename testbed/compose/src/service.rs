@@ -8,7 +8,8 @@ use crate::keys::{self, Fields};
 use crate::node::Node;
 use crate::report::Report;
 use crate::{
-    Hook, Located, Problem, Restart, Service, duration, environment, health, mounts, networks, words,
+    Hook, Insertion, Located, Problem, Restart, Service, duration, environment, health, mounts, networks,
+    words,
 };
 
 /// A service before it is checked against the others.
@@ -33,12 +34,18 @@ pub(crate) fn read(
     }
     fields.read("platform", check_platform);
     let policy = deploy.and_then(|deploy| deploy.read("restart_policy", |node| restart_policy(node, report)));
+    let environment = environment::read(fields, context);
     let mut service = Service {
         name: name.clone(),
         image: report.check(image(name, fields, context)).unwrap_or_default(),
         entrypoint: fields.read("entrypoint", |node| words::read(node, report)),
         command: fields.read("command", |node| words::read(node, report)),
-        environment: environment::read(fields, context),
+        environment: environment.iter().map(|(name, value)| (name.clone(), value.text.clone())).collect(),
+        environment_insertions: environment
+            .into_iter()
+            .map(|(name, value)| (name, value.insertions))
+            .collect(),
+        other_insertions: other_insertions(fields),
         hostname: fields.string("hostname"),
         aliases: Vec::from_iter(fields.string("container_name")),
         address: None,
@@ -70,6 +77,17 @@ pub(crate) fn read(
     Ok(Some(Draft { service, references: dependencies::read(fields, report), networks }))
 }
 
+fn other_insertions(fields: Fields<'_>) -> Vec<Insertion> {
+    const KEYS: &str = "configs container_name env_file group_add hostname image links networks secrets \
+                        tmpfs user volumes working_dir";
+    let hook_users = fields.one_or_many("post_start").iter().filter_map(|hook| hook.get("user"));
+    KEYS.split(' ')
+        .filter_map(|key| fields.get(key))
+        .chain(hook_users)
+        .flat_map(Node::all_insertions)
+        .collect()
+}
+
 fn image(
     name: &Located<String>,
     fields: Fields<'_>,
@@ -82,9 +100,7 @@ fn image(
     match fields.get("image").map(Node::string).transpose()? {
         Some(image) if !image.value.is_empty() => Ok(image),
         // `docker compose build` gives the image this name.
-        _ if is_built => {
-            Ok(Located { value: format!("{}-{}", context.name, name.value), span: name.span.clone() })
-        }
+        _ if is_built => Ok(Located { value: format!("{}-{}", context.name, name.value), ..name.clone() }),
         _ => Err(Problem::new(
             &name.span,
             format!("the service `{}` has no image", name.value),
@@ -143,14 +159,20 @@ fn hook(node: &Node, report: &Report) -> Result<Located<Hook>, Problem> {
             "name a program, or remove the hook",
         ));
     }
-    Ok(node.locate(Hook { command: command.value, user: fields.string("user").map(|user| user.value) }))
+    let hook = Hook { command: command.value, user: fields.string("user").map(|user| user.value) };
+    Ok(Located { insertions: command.insertions, ..node.locate(hook) })
 }
 
 fn labels(fields: Fields<'_>) -> BTreeMap<String, Located<String>> {
     let mut labels = BTreeMap::new();
     for key in ["labels", "annotations"] {
-        for (name, Located { value, span }) in fields.read(key, Node::assignments).unwrap_or_default() {
-            labels.insert(name.to_owned(), Located { value: value.unwrap_or_default().to_owned(), span });
+        for (name, Located { value, span, insertions }) in
+            fields.read(key, Node::assignments).unwrap_or_default()
+        {
+            labels.insert(
+                name.to_owned(),
+                Located { value: value.unwrap_or_default().to_owned(), span, insertions },
+            );
         }
     }
     labels

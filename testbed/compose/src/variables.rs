@@ -2,8 +2,10 @@
 
 use std::cell::Cell;
 
+use crate::insertion::Expansion;
 use crate::limits::{self, MIB};
 use crate::node::{Node, Value};
+use crate::project::NAME_VARIABLE;
 use crate::report::Report;
 use crate::{Problem, Span};
 
@@ -54,8 +56,9 @@ impl Variables<'_> {
         match &mut node.value {
             Value::Null => {}
             Value::Text(text) => {
-                if let Some(expanded) = self.report.check(self.expand(text, &node.span)) {
-                    *text = expanded;
+                if let Some(expanded) = self.report.check(self.expand_nested(text, &node.span, 0)) {
+                    *text = expanded.text;
+                    node.insertions = expanded.insertions;
                 }
             }
             Value::List(items) => {
@@ -72,42 +75,43 @@ impl Variables<'_> {
     }
 
     pub(crate) fn expand(&self, text: &str, span: &Span) -> Result<String, Problem> {
-        self.expand_nested(text, span, 0)
+        Ok(self.expand_nested(text, span, 0)?.text)
     }
 
-    fn expand_nested(&self, mut text: &str, span: &Span, depth: usize) -> Result<String, Problem> {
+    fn expand_nested(&self, mut text: &str, span: &Span, depth: usize) -> Result<Expansion, Problem> {
         if depth > limits::DEPTH {
             let message = format!("variables nest deeper than {} levels", limits::DEPTH);
             return Err(Problem::new(span, message, "use fewer defaults inside defaults"));
         }
-        let mut expanded = String::new();
+        let mut expanded = Expansion::default();
         while let Some((before, after)) = text.split_once('$') {
-            expanded += before;
+            expanded.text += before;
             let (name, rest) = split_name(after);
             if let Some(inside) = after.strip_prefix('{') {
                 let end = closing_brace(inside).ok_or_else(|| malformed(span))?;
-                expanded += &self.braced(&inside[..end], span, depth)?;
+                expanded.append(self.braced(&inside[..end], span, depth)?);
                 text = &inside[end + 1..];
             } else if name.is_empty() {
-                expanded.push('$');
+                expanded.text.push('$');
                 text = after.strip_prefix('$').unwrap_or(after);
             } else {
-                expanded += &self.plain(name, span)?;
+                expanded.append(self.plain(name, span)?);
                 text = rest;
             }
         }
-        Ok(expanded + text)
+        expanded.text += text;
+        Ok(expanded)
     }
 
-    fn plain(&self, name: &str, span: &Span) -> Result<String, Problem> {
+    fn plain(&self, name: &str, span: &Span) -> Result<Expansion, Problem> {
         let value = self.get(name, span)?;
         if value.is_none() {
             self.report.warn(format!("the variable `{name}` is not set, and counts as empty"), SET_HELP);
         }
-        Ok(value.unwrap_or_default())
+        Ok(inserted(name, value.unwrap_or_default()))
     }
 
-    fn braced(&self, inside: &str, span: &Span, depth: usize) -> Result<String, Problem> {
+    fn braced(&self, inside: &str, span: &Span, depth: usize) -> Result<Expansion, Problem> {
         let (name, mut rest) = split_name(inside);
         if name.is_empty() {
             return Err(malformed(span));
@@ -122,11 +126,11 @@ impl Variables<'_> {
         }
         let (operator, operand) = rest.split_at_checked(1).ok_or_else(|| malformed(span))?;
         match (operator, value) {
-            ("-" | "?", Some(value)) => Ok(value),
+            ("-" | "?", Some(value)) => Ok(inserted(name, value)),
             ("-", None) | ("+", Some(_)) => self.expand_nested(operand, span, depth + 1),
-            ("+", None) => Ok(String::new()),
+            ("+", None) => Ok(Expansion::default()),
             ("?", None) => {
-                let reason = self.expand_nested(operand, span, depth + 1)?;
+                let reason = self.expand_nested(operand, span, depth + 1)?.text;
                 let separator = if reason.is_empty() { "" } else { ": " };
                 Err(Problem::new(
                     span,
@@ -136,6 +140,14 @@ impl Variables<'_> {
             }
             _ => Err(malformed(span)),
         }
+    }
+}
+
+fn inserted(name: &str, value: String) -> Expansion {
+    match name {
+        // The project's name need not come from a variable.
+        NAME_VARIABLE => Expansion { text: value, insertions: Vec::new() },
+        _ => Expansion::of_variable(name, value, None),
     }
 }
 

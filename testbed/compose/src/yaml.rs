@@ -21,7 +21,7 @@ pub(crate) fn parse(text: &str, report: &Report) -> Result<Node, Problem> {
     let events = source::events(text)?.into_iter().peekable();
     let mut tree = Tree { events, anchors: BTreeMap::new(), copied_bytes: 0, report };
     if tree.next_document().is_none() {
-        return Ok(Node { value: Value::Null, span: 0..0 });
+        return Ok(Node::new(Value::Null, 0..0));
     }
     let root = tree.node(0)?;
     match tree.next_document() {
@@ -62,7 +62,7 @@ impl Tree<'_> {
         if let Some(tag) = tag {
             self.report.check(check_tag(&tag, &span));
         }
-        let node = Node { value, span };
+        let node = Node::new(value, span);
         // The parser numbers anchors from 1.
         if anchor != 0 {
             self.charge(&node, depth, &node.span)?;

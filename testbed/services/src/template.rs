@@ -66,11 +66,13 @@ pub struct Vocabulary<'a> {
     pub values: Vec<&'a str>,
     /// The services over which it may join.
     pub services: Vec<&'a str>,
+    /// The placeholders of [variables](CommandSpec::variables). They count even after `$` or `{`.
+    pub variables: Vec<&'a str>,
 }
 
 impl<'a> Vocabulary<'a> {
     fn of_values(values: &[&'a str]) -> Self {
-        Self { values: values.to_vec(), services: Vec::new() }
+        Self { values: values.to_vec(), ..Self::default() }
     }
 
     /// That of a run with these keys of `cluster.options`.
@@ -78,7 +80,11 @@ impl<'a> Vocabulary<'a> {
         let services = commands.services.iter().map(|service| service.name.as_str());
         let mut values = placeholders(options);
         values.extend(commands.shelf.as_ref().map(|_| ShelfSpec::PLACEHOLDER));
-        Self { values, services: services.collect() }
+        Self {
+            values,
+            services: services.collect(),
+            variables: commands.variables.keys().map(String::as_str).collect(),
+        }
     }
 
     fn join_range(&self, name: &str) -> Option<JoinRange> {
@@ -268,7 +274,16 @@ fn parts(rest: &mut &str, known: &Vocabulary<'_>, is_in_join: bool) -> Result<Ve
     while let Some(next) = rest.chars().next() {
         *rest = &rest[next.len_utf8()..];
         let opens = next == '{' && !text.ends_with('$');
-        if opens && let Some(name) = rest.strip_prefix('{').and_then(|inner| name_before(inner, "}}")) {
+        let variable = |text| name_before(text, "}").filter(|name| known.variables.contains(name));
+        if next == '{'
+            && let Some(name) = variable(rest)
+        {
+            all.extend([Part::Text(std::mem::take(&mut text)), Part::Placeholder(name.to_owned())]);
+            *rest = &rest[name.len() + 1..];
+        } else if opens
+            && let Some(inner) = rest.strip_prefix('{').filter(|inner| variable(inner).is_none())
+            && let Some(name) = name_before(inner, "}}")
+        {
             text += &format!("{{{name}}}");
             *rest = &rest[name.len() + 3..];
         } else if opens && let Some(name) = rest.strip_prefix('{').and_then(|inner| name_before(inner, "|}}"))

@@ -7,6 +7,7 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use super::SavedRun;
+use crate::scenario::variables;
 
 impl SavedRun {
     /// The folder in which its commands find their files. `None` without commands.
@@ -24,6 +25,14 @@ impl SavedRun {
         self.move_fingerprints(&old, &folder);
         self.is_stray = false;
         self.renew_live_host();
+        self.look_up_variables();
+    }
+
+    /// Takes the values of its variables from this process's environment, and from the env files of its folder.
+    pub(super) fn look_up_variables(&mut self) {
+        if let Some(commands) = &mut self.spec.system.commands {
+            variables::look_up(&mut commands.variables, &commands.folder);
+        }
     }
 
     /// Makes its commands use this user's shelf.

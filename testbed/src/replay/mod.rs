@@ -310,12 +310,21 @@ impl ReplayFile {
 
     /// Reads a file that may hold [commands](SavedRun::commands). Running them trusts the file's author.
     ///
+    /// Its variables get their present values. [`CommandSpec::require_variables`] names those that have none.
+    ///
     /// # Errors
     /// If the file is unreadable, truncated, of neither kind, or in an unknown format version.
     pub fn load_with_commands(path: &Path) -> Result<Self, ReplayError> {
         let (mut file, bundle) = Self::read(path)?;
-        if let (Self::Run(run), Some(bundle)) = (&mut file, bundle) {
-            run.unpack(&bundle).map_err(|cause| bundles::refusal(path, cause))?;
+        match &mut file {
+            Self::Run(run) => {
+                if let Some(bundle) = bundle {
+                    run.unpack(&bundle).map_err(|cause| bundles::refusal(path, cause))?;
+                }
+                run.look_up_variables();
+            }
+            #[cfg(feature = "explore")]
+            Self::Exploration(_) => {}
         }
         Ok(file)
     }

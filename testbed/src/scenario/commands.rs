@@ -15,6 +15,7 @@ use super::names::{ClientProtocols, Encodings, ValidatedName};
 use super::sections::{Cluster, File};
 use super::sql;
 use super::templates::TemplateReader;
+use super::variables::{self, Variables};
 
 type Text = WithSpan<String>;
 
@@ -121,7 +122,12 @@ impl File {
 }
 
 /// Checks the keys, and converts them. `None` if the nodes run no commands.
-pub(super) fn spec(file: &File, sources: &SourceTexts, problems: &mut ProblemList) -> Option<CommandSpec> {
+pub(super) fn spec(
+    file: &File,
+    sources: &SourceTexts,
+    variables: Variables,
+    problems: &mut ProblemList,
+) -> Option<CommandSpec> {
     let cluster = &file.cluster;
     let Some(first_command) = file.first_command() else {
         refuse_stray_keys(file, problems);
@@ -144,6 +150,7 @@ pub(super) fn spec(file: &File, sources: &SourceTexts, problems: &mut ProblemLis
     known.values = commands::placeholders(options.clone());
     known.values.extend(of_shelf);
     known.services = file.services.0.iter().map(|(name, _)| name.value.as_str()).collect();
+    known.variables = variables.keys().map(String::as_str).collect();
     let mut reader = TemplateReader { known, used: Some(Vec::new()), problems };
     let mut spec = CommandSpec::default();
     spec.folder = folder_of(sources.file());
@@ -168,6 +175,7 @@ pub(super) fn spec(file: &File, sources: &SourceTexts, problems: &mut ProblemLis
     }
     spec.client = cluster.client.as_ref().map(|client| reader.client(client)).unwrap_or_default();
     spec.output = cluster.output.as_ref().map(|output| reader.output(&output.value)).unwrap_or_default();
+    spec.variables = variables::in_use(&variables, reader.used.as_deref().unwrap_or_default());
     // A command from `--set` need not use the options of the command that it replaces.
     if let Some(used) = reader.used.take().filter(|_| !sources.is_override(first_command))
         && let Some(name) = options.iter().find(|name| !used.contains(name))

@@ -75,6 +75,7 @@ use decode::Decode;
 use diagnostic::{ProblemList, SourceTexts, Span};
 use fault::{FaultSpec, SwarmSpec};
 use geography::Geography;
+use imports::variables::Variables;
 use include::Part;
 use names::ValidatedName;
 use places::Places;
@@ -89,6 +90,7 @@ pub(crate) use decode::WithSpan;
 pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
 pub use fault::keys;
 pub use imports::is_compose;
+pub(crate) use imports::variables;
 pub use include::{PART_ENDING, with_part};
 pub use known::KnownFinding;
 pub use names::profiles;
@@ -230,7 +232,7 @@ impl Scenario {
         let text =
             imported.text.or(part.map(|part| part.inline_into(text))).unwrap_or_else(|| text.to_owned());
         let source = Source { file: file.to_owned(), text, set: set.to_vec(), row: row.map(str::to_owned) };
-        let scenario = Self::decode(source, root, sources, problems)?;
+        let scenario = Self::decode(source, root, sources, imported.variables, problems)?;
         Ok(Self { import_warnings: imported.warnings, ..scenario })
     }
 
@@ -239,6 +241,7 @@ impl Scenario {
         source: Source,
         mut root: Spanned<DeTable<'_>>,
         sources: SourceTexts,
+        variables: Variables,
         mut problems: ProblemList,
     ) -> Result<Self, ScenarioError> {
         let later_versions = take_program(root.get_mut(), sources.files_end(), &mut problems);
@@ -268,7 +271,7 @@ impl Scenario {
         }
         decoded.imports.refuse_unused(&mut problems);
         services::arrange(&mut decoded.services, &mut problems);
-        let commands = commands::spec(&decoded, &sources, &mut problems);
+        let commands = commands::spec(&decoded, &sources, variables, &mut problems);
         if let Some(commands) = &commands {
             topology::complete(&mut decoded, root, commands, &mut problems);
         }
@@ -402,8 +405,10 @@ impl Source {
     pub fn parse(&self) -> Result<Scenario, ScenarioError> {
         if self.text.starts_with(imports::HEADER) {
             let mut problems = ProblemList::default();
-            let root = parse_toml(&self.file, &self.text, &mut problems)?;
-            return Scenario::decode(self.clone(), root, SourceTexts::new(&self.file, &self.text), problems);
+            let mut root = parse_toml(&self.file, &self.text, &mut problems)?;
+            let variables = variables::take(root.get_mut(), &commands::folder_of(&self.file), &mut problems);
+            let sources = SourceTexts::new(&self.file, &self.text);
+            return Scenario::decode(self.clone(), root, sources, variables, problems);
         }
         Scenario::parse_row(&self.file, &self.text, &self.set, self.row.as_deref())
     }

@@ -1,6 +1,7 @@
 //! The remedy that is printed with each error of a sweep.
 
 use testbed::scenario::suggest;
+use testbed::spec::MissingVariables;
 use testbed::sweep::SelectionError;
 use testbed::sweep::saved::SweepError;
 
@@ -36,6 +37,7 @@ impl From<SweepError> for Problem {
             SweepError::NoScenario(_) => {
                 "`seedbed new FILE.toml` writes one; for a planned sweep, use `sweep status` or `sweep merge`"
             }
+            SweepError::Variables(_) => MissingVariables::REMEDY,
             SweepError::EndlessSeeds => "add --seeds 0..100000",
             SweepError::OtherPlan(_) => "nothing was changed; give a new folder with --out",
             SweepError::DamagedPlan(_) => "delete the file and repeat `seedbed sweep plan`",

@@ -44,8 +44,9 @@ pub use self::recovery::RecoverySpec;
 pub use self::schedule::ScheduleEntry;
 pub use self::services::{
     ClientProtocol, ClientSpec, CommandSpec, ContainerSpec, ExitPolicy, HookSpec, HttpRequest, MaelstromSpec,
-    MaelstromWorkload, NodeCommands, OperatorSpec, OutputPatterns, Probe, ServiceSpec, ShelfSpec, SignalName,
-    SparedPart, TestSpec, Topology, VolumeSource, VolumeSpec, protocols,
+    MaelstromWorkload, MissingVariables, NodeCommands, OperatorSpec, OutputPatterns, Probe, ServiceSpec,
+    ShelfSpec, SignalName, SparedPart, TestSpec, Topology, VariableSpec, VolumeSource, VolumeSpec, Withheld,
+    protocols,
 };
 pub use self::sql::SqlSpec;
 use self::system::Layout;

@@ -162,6 +162,9 @@ impl Expander {
     }
 
     fn value(&self, name: &str) -> String {
+        if let Some(variable) = self.commands.variables.get(name) {
+            return variable.value.0.clone().unwrap_or_default();
+        }
         match (name, &self.commands.shelf) {
             ("data", _) => DATA.to_owned(),
             ("here", _) => HERE.to_owned(),

@@ -7,15 +7,15 @@ use std::time::Duration;
 
 use checker::formats::text;
 use compose::{Condition, Hook, Located, Mount, MountSource, Project, Restart, Service};
-use run::commands::Template;
 use run::spec::ServiceSpec;
 use toml::de::{DeArray, DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
 use super::images::{offer_variables, probe};
 use super::tree::{ensure_section, offer, placed, table};
+use super::withholding::Withholder;
 use super::{Importer, is_compose};
-use crate::scenario::decode::{Decode, WithSpan};
+use crate::scenario::decode::{Decode, OneOrMany, WithSpan};
 use crate::scenario::diagnostic::{SourceTexts, Span};
 use crate::scenario::services::refuse_name;
 use crate::units::format_duration;
@@ -52,6 +52,9 @@ impl Importer<'_> {
             let start = sources.add(&path.display().to_string(), &content);
             self.read_compose(&content, start, Path::new(&given.value).parent()?)?
         };
+        let saved = root.remove("save-variables").and_then(|list| OneOrMany::decode(&list, self.problems));
+        let saved = saved.into_iter().flat_map(|list| list.0).map(|name| name.value);
+        let mut withholder = Withholder::new(&self.folder, &file.folder, saved.collect());
         let services = ensure_section(root, "service", &(file.start..file.start))?;
         for service in &file.project.services {
             let name = &file.names[&service.name.value];
@@ -64,13 +67,21 @@ impl Importer<'_> {
             let given = services.remove(name.as_str()).unwrap_or_else(|| placed(Table::new(), &span));
             services.insert(Spanned::new(span.clone(), name.clone().into()), given);
             let keys = ensure_section(services, name, &span)?;
-            file.add_process(service, keys);
+            file.add_process(service, keys, &mut withholder);
             file.add_machine(service, keys);
-            file.add_lifecycle(service, keys);
+            file.add_lifecycle(service, keys, &mut withholder);
+            for insertion in &service.other_insertions {
+                withholder.expose(insertion);
+            }
             if let Some(signal) = &service.stop_signal {
                 self.offer_stop_signal(keys, &signal.value, &file.span(signal));
             }
         }
+        for name in withholder.exposed {
+            let what = format!("replays and reports will hold the value of `{name}`");
+            self.warnings.push((what, "use it only in `environment`, or list it in `save-variables`"));
+        }
+        self.variables = withholder.variables;
         Some(())
     }
 
@@ -136,23 +147,38 @@ impl ComposeFile {
         given: impl IntoIterator<Item = &'a Located<T>>,
         convert: impl Fn(&T) -> V,
     ) {
-        let items =
-            DeArray::from_iter(given.into_iter().map(|item| placed(convert(&item.value), &self.span(item))));
+        self.offer_items(keys, key, given, |item| convert(&item.value));
+    }
+
+    fn offer_items<'a, T: 'a, V: Into<Value>>(
+        &self,
+        keys: &mut DeTable<'_>,
+        key: &'static str,
+        given: impl IntoIterator<Item = &'a Located<T>>,
+        mut convert: impl FnMut(&Located<T>) -> V,
+    ) {
+        let items = DeArray::from_iter(given.into_iter().map(|item| placed(convert(item), &self.span(item))));
         if let Some(span) = items.first().map(Spanned::span) {
             keys.entry(Spanned::new(span.clone(), key.into()))
                 .or_insert(Spanned::new(span, DeValue::Array(items)));
         }
     }
 
-    fn add_process(&self, service: &Service, keys: &mut DeTable<'_>) {
+    fn add_process(&self, service: &Service, keys: &mut DeTable<'_>, withholder: &mut Withholder) {
         self.offer(keys, "image", Some(&service.image), String::clone);
-        self.offer(keys, "entrypoint", service.entrypoint.as_ref(), |words| Template::of_words(words));
-        self.offer(keys, "command", service.command.as_ref(), |words| Template::of_words(words));
+        for (key, given) in [("entrypoint", &service.entrypoint), ("command", &service.command)] {
+            if let Some(words) = given {
+                offer(keys, key, withholder.command(&words.value, &words.insertions), &self.span(words));
+            }
+        }
         self.offer(keys, "user", service.user.as_ref(), String::clone);
         self.offer(keys, "working-folder", service.working_folder.as_ref(), String::clone);
         self.offer_list(keys, "groups", &service.groups, String::clone);
-        self.offer_list(keys, "post-start", &service.post_start, hook);
-        offer_variables(keys, &service.environment, &self.span(&service.name));
+        self.offer_items(keys, "post-start", &service.post_start, |given| hook(given, withholder));
+        let variables = service.environment.iter();
+        let variables = variables
+            .map(|(name, value)| (name, withholder.text(value, &service.environment_insertions[name])));
+        offer_variables(keys, variables, &self.span(&service.name));
     }
 
     fn add_machine(&self, service: &Service, keys: &mut DeTable<'_>) {
@@ -165,7 +191,7 @@ impl ComposeFile {
         self.offer(keys, "spared", label, |kinds| spared(kinds));
     }
 
-    fn add_lifecycle(&self, service: &Service, keys: &mut DeTable<'_>) {
+    fn add_lifecycle(&self, service: &Service, keys: &mut DeTable<'_>, withholder: &mut Withholder) {
         let span = &self.span(&service.name);
         for (key, is_for_start) in [("after", false), ("after-start", true)] {
             let awaited =
@@ -185,7 +211,8 @@ impl ComposeFile {
             if check.value.is_disabled {
                 offer(keys, "health-check", false, span);
             } else if let Some(words) = &check.value.command {
-                offer(keys, "ready", probe(words, check.value.timeout.min(PATIENCE_MAX)), span);
+                let command = withholder.command(words, &check.insertions);
+                offer(keys, "ready", probe(command, check.value.timeout.min(PATIENCE_MAX)), span);
             }
             let patience = check.value.patience.clamp(ServiceSpec::READY_WITHIN, PATIENCE_MAX);
             offer(keys, "ready-within", format_duration(patience), span);
@@ -217,9 +244,9 @@ impl ComposeFile {
     }
 }
 
-fn hook(hook: &Hook) -> Value {
+fn hook(Located { value: hook, insertions, .. }: &Located<Hook>, withholder: &mut Withholder) -> Value {
     let user = hook.user.clone().map(|user| ("user", user));
-    table([("command", Template::of_words(&hook.command))].into_iter().chain(user))
+    table([("command", withholder.command(&hook.command, insertions))].into_iter().chain(user))
 }
 
 /// Antithesis's kinds are `network`, `kill`, `stop` and `pause`. Any of the last three spares the whole machine.

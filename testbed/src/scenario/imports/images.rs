@@ -145,7 +145,7 @@ impl Importer<'_> {
         prepend(&entrypoint, service.get_mut("command"));
         let has_check = service.get("health-check").and_then(|it| it.get_ref().as_bool()) != Some(false);
         if let Some(words) = config.health_check.as_ref().filter(|_| has_check) {
-            offer(service, "ready", probe(words, CHECK_TIMEOUT), span);
+            offer(service, "ready", probe(Template::of_words(words), CHECK_TIMEOUT), span);
         }
         if let Some(signal) = &config.stop_signal {
             self.offer_stop_signal(service, signal, span);
@@ -171,8 +171,8 @@ impl Importer<'_> {
 }
 
 /// The value of `ready` for a health check.
-pub(super) fn probe(words: &[String], timeout: Duration) -> toml::Value {
-    table([("command", Template::of_words(words)), ("timeout", format_duration(timeout))])
+pub(super) fn probe(command: String, timeout: Duration) -> toml::Value {
+    table([("command", command), ("timeout", format_duration(timeout))])
 }
 
 /// Puts the entry point before each version of a command.
@@ -184,21 +184,22 @@ fn prepend(entrypoint: &str, command: Option<&mut TomlValue<'_>>) {
     }
 }
 
+/// Each value is a template.
 pub(super) fn offer_variables<'a>(
     machine: &mut DeTable<'_>,
-    variables: impl IntoIterator<Item = (&'a String, &'a String)>,
+    variables: impl IntoIterator<Item = (&'a String, String)>,
     span: &Span,
 ) {
     let Some(environment) = ensure_section(machine, "environment", span) else { return };
     for (name, value) in variables {
-        offer(environment, &Template::literal(name), Template::literal(value), span);
+        offer(environment, &Template::literal(name), value, span);
     }
 }
 
 fn add_machine(machine: &mut DeTable<'_>, config: &Config, shared_variables: &DeTable<'_>, span: &Span) {
     let variables =
         config.environment.iter().filter(|(name, _)| !shared_variables.contains_key(name.as_str()));
-    offer_variables(machine, variables, span);
+    offer_variables(machine, variables.map(|(name, value)| (name, Template::literal(value))), span);
     for (key, value) in [("user", &config.user), ("working-folder", &config.working_folder)] {
         if let Some(value) = value {
             offer(machine, key, value.as_str(), span);

@@ -15,11 +15,15 @@ mod harness;
 mod images;
 #[cfg(feature = "images")]
 mod tree;
+pub(crate) mod variables;
+#[cfg(feature = "images")]
+mod withholding;
 
 use std::path::Path;
 
 use toml::de::DeTable;
 
+use self::variables::Variables;
 use super::decode::{OneOrMany, TableFields, WithSpan, section};
 use super::diagnostic::{ProblemList, SourceTexts, Span};
 
@@ -32,6 +36,8 @@ section! {
         "include" include: Option<WithSpan<String>>,
         /// A Compose file. Its services are added, and keys in `[service.NAME]` replace theirs.
         "compose" compose: Option<WithSpan<String>>,
+        /// Variables of a Compose file whose values replays and reports may hold, or `*` for all.
+        "save-variables" saved_variables: Option<WithSpan<OneOrMany>>,
         /// Archives of `docker save`, or OCI layouts, that hold the images.
         "images" archives: Option<WithSpan<OneOrMany>>,
     }
@@ -51,6 +57,10 @@ impl Imports {
         if let Some(include) = &self.include {
             let help = "write the key in the scenario's file, before its first table";
             problems.add_with_help::<()>(include.span.clone(), "an override cannot include a part", help);
+        }
+        if let Some(saved) = &self.saved_variables {
+            let help = "only a Compose file takes variables from your environment: leave this out";
+            problems.add_with_help::<()>(saved.span.clone(), "the scenario has no Compose file", help);
         }
         for span in self.compose.iter().map(|it| &it.span).chain(self.archives.iter().map(|it| &it.span)) {
             problems.add_with_help::<()>(
@@ -74,6 +84,7 @@ pub(super) struct Imported {
     /// The whole scenario, if anything was imported.
     pub(super) text: Option<String>,
     pub(super) warnings: Vec<(String, &'static str)>,
+    pub(super) variables: Variables,
 }
 
 /// The place of the first key that needs an import.
@@ -105,14 +116,26 @@ pub(super) fn resolve(
     if first_import(root, sources).is_none() {
         return Imported::default();
     }
-    let mut importer =
-        Importer { folder: super::commands::folder_of(sources.file()), warnings: Vec::new(), problems };
+    let mut importer = Importer {
+        folder: super::commands::folder_of(sources.file()),
+        warnings: Vec::new(),
+        variables: Variables::new(),
+        problems,
+    };
     importer.add_compose(root, sources);
     if importer.problems.is_empty() {
         let images = importer.add_images(root);
         importer.add_harness(root, &images);
     }
-    Imported { text: Some(HEADER.to_owned() + &tree::write(root)), warnings: importer.warnings }
+    let Importer { warnings, variables, .. } = importer;
+    let mut text = HEADER.to_owned() + &tree::write(root);
+    if !variables.is_empty() {
+        let list = toml::Value::try_from(&variables).expect("the paths of variables come from text");
+        let mut table = DeTable::new();
+        tree::offer(&mut table, variables::KEY, list, &(0..0));
+        text += &tree::write(&table);
+    }
+    Imported { text: Some(text), warnings, variables }
 }
 
 #[cfg(feature = "images")]
@@ -120,5 +143,6 @@ struct Importer<'a> {
     /// The scenario's.
     folder: std::path::PathBuf,
     warnings: Vec<(String, &'static str)>,
+    variables: Variables,
     problems: &'a mut ProblemList,
 }

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 
 use super::shards::FORMAT;
 use crate::scenario::ScenarioError;
+use crate::spec::MissingVariables;
 
 /// Why the files of a sweep cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -13,6 +14,9 @@ pub enum SweepError {
     /// A scenario in a plan is invalid.
     #[error(transparent)]
     Scenario(#[from] ScenarioError),
+    /// A scenario in a plan needs variables that this process lacks.
+    #[error(transparent)]
+    Variables(#[from] MissingVariables),
     /// A file or folder cannot be read or written.
     #[error("{}: {cause}", path.display())]
     Io {

@@ -4,14 +4,14 @@
 //! they are never synced, and a line that does not parse only makes its seed run again.
 
 use std::fs::{self, File};
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, BufRead, BufReader, Read, Write};
 use std::path::{Path, PathBuf};
 
-use bundle::Host;
+use bundle::{Host, cache_folder};
 use contract::Seed;
 use run::commands::named_files;
 
-use super::{SweepError, fingerprint};
+use super::{Draft, SweepError, fingerprint};
 use crate::fingerprint::hash;
 use crate::scenario::{Scenario, Source};
 use crate::sweep::{RunRecord, Work};
@@ -31,10 +31,13 @@ impl RunRecordCache {
             // A command's code is no part of this program, and an edit must not keep its old passes.
             let files = scenario.spec(Seed(0), None).map(|spec| named_files(&spec)).unwrap_or_default();
             let commands = Vec::from_iter(files.iter().flat_map(|path| hash(&Host::default(), path)));
-            let key = fingerprint::of(&(&program, commands, text, set, row, work.bug, work.seeds.salt()));
-            folder.join(format!("{}.jsonl", &key[..32]))
+            let variables = scenario.commands().into_iter().flat_map(|it| it.variables.values());
+            let values = Vec::from_iter(variables.map(|variable| &variable.value.0));
+            let private = if values.is_empty() { Vec::new() } else { private_key()? };
+            let inputs = (&program, commands, text, set, row, work.bug, work.seeds.salt(), values, private);
+            Ok(folder.join(format!("{}.jsonl", &fingerprint::of(&inputs)[..32])))
         };
-        Ok(Self { files: work.scenarios.iter().map(file).collect() })
+        Ok(Self { files: work.scenarios.iter().map(file).collect::<Result<_, SweepError>>()? })
     }
 
     /// Passes each stored record to `take`.
@@ -63,6 +66,19 @@ impl RunRecordCache {
         }
         open_file(self.file(record))?.write_all(record.line().as_bytes())
     }
+}
+
+/// Random bytes that stay in the user's cache. Without them, a file's name would confirm a guess of a variable's value.
+fn private_key() -> Result<Vec<u8>, SweepError> {
+    let folder = cache_folder().map_err(io::Error::other).map_err(SweepError::io("the cache".as_ref()))?;
+    let path = folder.with_file_name("key");
+    let create = || {
+        let mut draft = Draft::of(&path)?;
+        io::copy(&mut File::open("/dev/urandom")?.take(32), &mut draft)?;
+        draft.publish()?;
+        fs::read(&path)
+    };
+    fs::read(&path).or_else(|_| create()).map_err(SweepError::io(&path))
 }
 
 /// With `O_APPEND`, lines of concurrent sweeps do not overwrite each other (POSIX, `write`).

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bundle::Host;
 use serde::{Deserialize, Serialize};
 
-use super::{ClientProtocol, OperatorSpec, ServiceSpec, ShelfSpec, TestSpec};
+use super::{ClientProtocol, OperatorSpec, ServiceSpec, ShelfSpec, TestSpec, VariableSpec};
 
 /// Unmodified programs as the system under test.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -48,6 +48,9 @@ pub struct CommandSpec {
     /// The system of the shelf whose programs come before the `PATH`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shelf: Option<ShelfSpec>,
+    /// The placeholders whose values come from the user's environment.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub variables: BTreeMap<String, VariableSpec>,
 }
 
 impl CommandSpec {

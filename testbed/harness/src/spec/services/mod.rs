@@ -10,6 +10,7 @@ mod places;
 pub mod protocols;
 mod shelf;
 mod test;
+mod variables;
 
 pub use self::commands::{ClientSpec, CommandSpec, HttpRequest, NodeCommands, OutputPatterns};
 pub use self::containers::{ContainerSpec, VolumeSource, VolumeSpec};
@@ -18,3 +19,4 @@ pub use self::named::{ExitPolicy, HookSpec, OperatorSpec, Probe, ServiceSpec, Si
 pub use self::protocols::ClientProtocol;
 pub use self::shelf::ShelfSpec;
 pub use self::test::TestSpec;
+pub use self::variables::{MissingVariables, VariableSpec, Withheld};

@@ -13,7 +13,8 @@ use serde_json::Value;
 
 use super::FORMAT;
 use crate::report::SITUATIONS;
-use crate::scenario::Source;
+use crate::scenario::{Scenario, Source};
+use crate::spec::CommandSpec;
 use crate::sweep::Work;
 use crate::sweep::saved::{Draft, SweepError, fingerprint};
 
@@ -151,15 +152,18 @@ impl ShardedSweep {
     /// The planned work.
     ///
     /// # Errors
-    /// If another program wrote the plan, because its runs could differ from this program's.
+    /// If another program wrote the plan, because its runs could differ from this program's. If a variable of
+    /// a scenario is not set.
     pub fn work(&self) -> Result<Work, SweepError> {
         let (plan, path) = (&self.plan, self.plan_file());
         if fingerprint::of_program()? != plan.program_sha256 {
             let (version, copy) = (plan.seedbed.clone(), self.folder.join(self.program()));
             return Err(SweepError::OtherProgram { path, version, copy });
         }
+        let scenarios: Vec<Scenario> = plan.scenarios.iter().map(Source::parse).collect::<Result<_, _>>()?;
+        scenarios.iter().filter_map(Scenario::commands).try_for_each(CommandSpec::require_variables)?;
         Ok(Work {
-            scenarios: plan.scenarios.iter().map(Source::parse).collect::<Result<_, _>>()?,
+            scenarios,
             seeds: plan.seeds.parse().map_err(io::Error::other).map_err(SweepError::io(&path))?,
             bug: plan.bug,
             timeout: plan.timeout,
