@@ -10,7 +10,7 @@ use testbed::commands::{examine_host, missing_program};
 use testbed::fingerprint::Fingerprints;
 use testbed::replay::{ReplayError, ReplayFile, SavedRun};
 use testbed::report::GuestReport;
-use testbed::spec::{CommandSpec, ContainerSpec, ServiceSpec, VolumeSource};
+use testbed::spec::{CommandSpec, ContainerSpec, MissingVariables, ServiceSpec, VolumeSource};
 use testbed::{RunSpec, Seed};
 
 #[cfg(feature = "images")]
@@ -133,6 +133,9 @@ fn listing(all: &[CommandSpec], spec: &RunSpec) -> String {
         add_new(&mut sources, texts.chain(folders.map(|folder| format!("the commands in {folder}"))));
 
         let settings = commands.variables_and_files().map(|(name, text)| format!("with {name} = {text:?}"));
+        let variables =
+            commands.variables.iter().map(|(key, it)| format!("with {{{key}}} = your {}", it.name));
+        let settings = settings.chain(variables);
         let flags = commands.first_flags().map(|flags| format!("with first flags {flags}"));
         let folder = (index == 0).then(|| format!("with {{here}} = {}", commands.folder.display()));
         let of_shelf = commands.shelf.iter().flat_map(|it| it.programs.iter().chain(&it.python_drivers));
@@ -165,6 +168,9 @@ fn container_lines(commands: &CommandSpec) -> BTreeSet<String> {
 /// Refuses a run whose commands this machine cannot start.
 pub(crate) fn require(spec: &RunSpec) -> Result<(), Problem> {
     let Some(commands) = &spec.system.commands else { return Ok(()) };
+    commands.require_variables().map_err(|missing| {
+        Problem::refused(one_line(&format!("{}: {missing}", spec.scenario)), MissingVariables::REMEDY)
+    })?;
     for ContainerSpec { image, digest, .. } in commands.containers() {
         if let Err(error) = commands.host.image(digest) {
             let what = format!("{}: the image {image} ({digest}): {error}", spec.scenario);
