@@ -4,6 +4,7 @@ mod compose;
 mod files;
 mod harness;
 mod replays;
+mod secrets;
 mod volumes;
 
 use std::path::Path;

@@ -32,6 +32,7 @@ use harness::report::limit::{Ask, Unfinished};
 use harness::report::{Ending, GuestReport, RunWarning};
 use harness::spec::CommandSpec;
 use harness::spec::plan::is_of_swarm;
+use harness::text::Mask;
 use harness::{Harness, RunContext, RunResult, RunSpec};
 use program::Node;
 use programs::{ProgramCluster, States, Testbed};
@@ -70,6 +71,7 @@ fn supervise(
     exceeded: &mut Ask<'_>,
 ) -> Attempt {
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
+    let _mask = Mask::of(commands.secrets());
     let rehearsals = rehearsal_cache::of_run(spec, context.functions.as_ref(), exceeded);
     let rehearsals = rehearsals.map_err(|limit| Unfinished::during(limit, Time::ZERO))?;
     let keeps_output = context.keep_disks;

@@ -4,7 +4,7 @@ use contract::Bytes;
 use serde_json::{Map, Value};
 
 use super::decoder::Decoded;
-use harness::text::shown_up_to;
+use harness::text::{masked, shown_up_to};
 
 /// The longest words of a message. A story searches all of them, and shows fewer.
 pub(super) const CHARACTERS_MAX: usize = 2000;
@@ -69,7 +69,7 @@ fn unpadded(value: &str) -> String {
 /// The runs of printable bytes, as `strings` finds them.
 pub(crate) fn printable(bytes: &[u8]) -> String {
     let runs = start(bytes).split(|byte| !matches!(byte, b' '..=b'~')).filter(|run| run.len() >= RUN_MIN);
-    Vec::from_iter(runs.map(String::from_utf8_lossy)).join(" ")
+    masked(&Vec::from_iter(runs.map(String::from_utf8_lossy)).join(" ")).into_owned()
 }
 
 fn start(bytes: &[u8]) -> &[u8] {
