@@ -116,7 +116,7 @@ impl UnreachedFunction {
 /// The stalls of one run, so that another run can repeat them without a breakpoint in any code.
 ///
 /// A program that checks its own code fails because of the breakpoints. The second run then differs from the first.
-/// Clones share the tape. All tapes are equal, because none belongs to the description of a run.
+/// Clones share the tape.
 #[doc(hidden)]
 #[derive(Clone, Debug, Default)]
 pub struct StallTape(Arc<Mutex<TapeState>>);
@@ -130,12 +130,6 @@ impl StallTape {
     /// Its state.
     pub fn state(&self) -> MutexGuard<'_, TapeState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl PartialEq for StallTape {
-    fn eq(&self, _: &Self) -> bool {
-        true
     }
 }
 

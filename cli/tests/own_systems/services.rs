@@ -98,14 +98,14 @@ fn exit_is_judged_by_the_policy() {
     };
     has(&run(&dir, &keys(0, "")).exits(1).out, &["give its service `exits = true`"]);
     has(&run(&dir, &keys(1, "exits = true")).exits(1).out, &["a-1 stopped by itself"]);
-    for (status, policy, starts) in [
-        (0, "exits = true", 1),
-        (0, "restart = 'on-failure'", 1),
-        (1, "restart = 'on-failure'", 3),
-        (0, "restart = 'always'", 3),
-    ] {
+    for (status, policy, starts) in
+        [(0, "exits = true", 1), (0, "restart = 'on-failure'", 1), (0, "restart = 'always'", 3)]
+    {
         assert_eq!(printed(&dir, &keys(status, policy), "a-1").len(), starts, "{status} with {policy}");
     }
+    let twice = "[service.a]\nrestart = 'on-failure'\ncommand = 'sh twice.sh'";
+    dir.write("twice.sh", "echo '> start'; sleep 0.9; mkdir one || mkdir two || sleep 99; exit 1");
+    assert_eq!(printed(&dir, twice, "a-1").len(), 3);
 }
 
 #[test]

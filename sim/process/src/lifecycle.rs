@@ -3,6 +3,7 @@
 use nix::libc;
 
 use crate::kernel::Kernel;
+use crate::observer::Observation;
 use crate::process::{ChildEvent, Exit, INIT, Process};
 use crate::signal::{STOP_SIGNALS, Signal, bit};
 use crate::thread::Thread;
@@ -90,6 +91,12 @@ impl Kernel {
             return;
         }
         process.exit.set(Some(exit));
+        if process.creator != INIT {
+            (self.observer)(Observation::ChildExits {
+                program: &String::from_utf8_lossy(&process.name.borrow()),
+                exit,
+            });
+        }
         for thread in self.threads_of(process) {
             self.futexes.release_robust(&thread);
         }

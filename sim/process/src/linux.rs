@@ -288,6 +288,24 @@ impl Linux {
         self.0.processes.borrow().values().filter(is_member).cloned().collect()
     }
 
+    /// The empty files that a command's processes hold open for writing. A kill loses their buffers.
+    pub fn unwritten_files(&self, child: &Child) -> Vec<PathBuf> {
+        let mut paths = Vec::new();
+        for process in self.group_of(child) {
+            for descriptor in process.state.borrow().descriptors.0.values() {
+                let is_output = descriptor.description.flags.get() & libc::O_ACCMODE == libc::O_WRONLY;
+                if let Object::File(file) = &descriptor.description.object
+                    && is_output
+                    && file.is_regular()
+                    && file.size() == 0
+                {
+                    paths.push(file.entry.path());
+                }
+            }
+        }
+        paths
+    }
+
     /// Kills a command's first process, and the others of its group.
     pub fn kill(&self, child: &Child) {
         for process in self.group_of(child) {

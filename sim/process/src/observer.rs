@@ -1,6 +1,6 @@
 //! The facts about guests that their owner may collect. Collecting them does not affect a run.
 
-use std::net::SocketAddrV4;
+use std::net::{IpAddr, SocketAddr, SocketAddrV4};
 use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
@@ -10,6 +10,10 @@ use sim::fault::FileCall;
 
 use crate::binary::CodeSite;
 use crate::gap::Gap;
+use crate::process::Exit;
+
+/// If a file has this path, running it is an [observation](Observation::QuietRequest), and succeeds at once.
+pub const STOP_FAULTS: &str = "/run/antithesis/stop-faults";
 
 /// Something that a guest has done.
 #[derive(Clone, Copy, Debug)]
@@ -96,6 +100,28 @@ pub enum Observation<'a> {
         /// A further run may get past the loop with [this](crate::Linux::yield_in).
         remedy: Option<&'a BusyLoop>,
     },
+    /// It begins a connection to this address of the simulated network. `None` for a Unix socket.
+    Connects(Option<IpAddr>),
+    /// It sends bytes over TCP or UDP.
+    Sends {
+        /// The sender's own port.
+        port: u16,
+        /// The receiver's address in the simulated network.
+        to: SocketAddr,
+        /// Whether this may be an answer: a datagram, or bytes on a connection that it has accepted.
+        may_answer: bool,
+        /// The content.
+        bytes: &'a [u8],
+    },
+    /// A process that another guest has started ends.
+    ChildExits {
+        /// The name of its program, as in `/proc/PID/comm`.
+        program: &'a str,
+        /// How it ends.
+        exit: Exit,
+    },
+    /// It runs [`STOP_FAULTS`](crate::STOP_FAULTS) with this argument.
+    QuietRequest(&'a str),
 }
 
 /// Takes the observations of one machine.

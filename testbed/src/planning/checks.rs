@@ -50,6 +50,9 @@ impl Scenario {
             recovery.catch_up = given.catch_up;
             recovery.space = given.space.as_ref().map(|space| choices.make("check.liveness.space", space).0);
         }
+        let has_services = self.commands().is_some_and(|it| it.fixed_nodes().is_some());
+        recovery.stays_up = has_services;
+        recovery.grants_quiet = has_services;
         recovery
     }
 
@@ -58,6 +61,7 @@ impl Scenario {
         let mut read_back = ReadBackSpec::default();
         read_back.after_restarts = is_on;
         read_back.at_end = is_on;
+        read_back.awaits_writes = is_on;
         read_back
     }
 

@@ -100,6 +100,7 @@ impl Neighbourhood<'_> {
             drawn.clone_from(saved);
         }
         spec.busy_loops.clone_from(&self.saved.busy_loops);
+        spec.passed_over.clone_from(&self.saved.passed_over);
         // The spec of an edited replay may not fit its scenario.
         (spec.agrees_on_services() && spec.agrees_on_sql() && spec.agrees_on_maelstrom()).then_some(spec)
     }

@@ -79,6 +79,7 @@ impl TemplateReader<'_> {
         let machine = self.node(shared.clone(), &NodeOverrides::of_tables(&given.environment, &given.files));
         spec.environment = machine.environment;
         spec.files = machine.files;
+        spec.awaits_run = true;
         spec.is_spared = given.is_spared;
         spec.container = self.container(&given.container);
         spec.template = given.template.as_ref().map(|name| name.value.clone());

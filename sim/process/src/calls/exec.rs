@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 use std::os::unix::ffi::OsStrExt;
+use std::path::Path;
 use std::rc::Rc;
 
 use nix::libc;
@@ -10,6 +11,7 @@ use super::arguments::{Fd, Flags, PathAt};
 use super::{Call, Reply};
 use crate::abi::Ptr;
 use crate::executable::Executable;
+use crate::observer::{Observation, STOP_FAULTS};
 use crate::process::{Exit, TimerKey};
 use crate::thread::Thread;
 
@@ -23,6 +25,9 @@ impl Call<'_> {
     ) -> Reply {
         let kernel = self.kernel;
         let entry = self.resolve_strictly(path, flags)?;
+        if entry.path() == Path::new(STOP_FAULTS) {
+            return self.ask_for_quiet(arguments);
+        }
         let executable = self.caller().executable(entry, &self.path_of_program(path)?)?;
         let mask = self.tracee.blocked_signals();
         let first = self.end_other_threads();
@@ -50,6 +55,14 @@ impl Call<'_> {
         successor.tracee.set_blocked_signals(mask)?;
         self.begin_image(&successor, executable);
         Ok(0)
+    }
+
+    /// Stands in for [`STOP_FAULTS`]. So it needs no shell or library of the image.
+    fn ask_for_quiet(&self, arguments: Ptr<u64>) -> Reply {
+        let first: u64 = self.tracee.load(arguments.field(size_of::<u64>()))?;
+        let seconds = if first == 0 { OsString::new() } else { self.text(Ptr::new(first))? };
+        (self.kernel.observer)(Observation::QuietRequest(&seconds.to_string_lossy()));
+        self.exit_process(0)
     }
 
     /// The path that the interpreter of a script gets (execveat(2)).

@@ -12,6 +12,7 @@ use super::endpoint::{Endpoint, errno};
 use super::ports::{Claim, Ports};
 use super::{Common, Directions, Envelope, Received, Socket, SocketName, State, when};
 use crate::files::Caller;
+use crate::observer::Observation;
 
 enum Phase {
     Idle,
@@ -33,6 +34,7 @@ pub(super) struct TcpSocket {
     phase: RefCell<Phase>,
     /// Connecting has begun, and no call of `connect` has reported its result.
     owes_result: Cell<bool>,
+    is_accepted: Cell<bool>,
 }
 
 impl TcpSocket {
@@ -43,6 +45,7 @@ impl TcpSocket {
             common,
             phase: RefCell::new(Phase::Idle),
             owes_result: Cell::new(false),
+            is_accepted: Cell::new(false),
         })
     }
 
@@ -78,9 +81,10 @@ impl TcpSocket {
         self.enter(Phase::Idle);
     }
 
-    fn begin_connecting(&self, name: &SocketName) -> nix::Result<()> {
+    fn begin_connecting(&self, name: &SocketName, caller: &Caller<'_>) -> nix::Result<()> {
         let route = self.endpoint.route(name, &self.common.options)?;
         self.endpoint.connect(route, &self.common.options)?;
+        (caller.kernel.observer)(Observation::Connects(Some(route.destination.ip())));
         let local = self.endpoint.local.get();
         let socket = Weak::clone(&self.me);
         let task = Task::spawn(async move {
@@ -196,12 +200,13 @@ impl Socket for TcpSocket {
         let stream = listener.try_accept().map_err(errno)?;
         let socket = Self::new(self.common.inherit(), &self.endpoint.ports);
         socket.endpoint.claim.replace(Some(Rc::clone(accepted)));
+        socket.is_accepted.set(true);
         socket.attach(stream);
         Ok(socket)
     }
 
     /// As `__inet_stream_connect` in Linux's `net/ipv4/af_inet.c`.
-    fn connect(&self, name: &SocketName, _: &Caller<'_>) -> nix::Result<()> {
+    fn connect(&self, name: &SocketName, caller: &Caller<'_>) -> nix::Result<()> {
         if *name == SocketName::Unspecified {
             self.owes_result.set(false);
             self.disconnect();
@@ -212,7 +217,7 @@ impl Socket for TcpSocket {
             State::SynSent => Err(Errno::EALREADY),
             State::Listening => Err(Errno::EISCONN),
             _ if self.owes_result.get() => self.connected(),
-            _ if is_idle => self.begin_connecting(name),
+            _ if is_idle => self.begin_connecting(name, caller),
             _ => Err(Errno::EISCONN),
         }
     }
@@ -229,7 +234,16 @@ impl Socket for TcpSocket {
         Err(self.common.error.take().unwrap_or(Errno::ECONNABORTED))
     }
 
-    fn send(&self, bytes: &[u8], _: &Envelope, _: &Caller<'_>) -> nix::Result<usize> {
+    fn send(&self, bytes: &[u8], _: &Envelope, caller: &Caller<'_>) -> nix::Result<usize> {
+        if let Some(to) = self.endpoint.peer.get() {
+            let port = self.endpoint.local.get().port();
+            (caller.kernel.observer)(Observation::Sends {
+                port,
+                to,
+                may_answer: self.is_accepted.get(),
+                bytes,
+            });
+        }
         match self.connection() {
             Some(connection) if !self.common.shut.get().writing => connection.send(bytes),
             None if self.state() == State::SynSent => Err(Errno::EAGAIN),

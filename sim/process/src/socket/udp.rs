@@ -14,6 +14,7 @@ use super::options::HOP_LIMIT;
 use super::ports::Ports;
 use super::{Ancillary, Common, Directions, Envelope, Interface, Received, Socket, SocketName, State, when};
 use crate::files::Caller;
+use crate::observer::Observation;
 
 pub(super) struct UdpSocket {
     common: Common,
@@ -130,7 +131,7 @@ impl Socket for UdpSocket {
         Ok(())
     }
 
-    fn send(&self, bytes: &[u8], envelope: &Envelope, _: &Caller<'_>) -> nix::Result<usize> {
+    fn send(&self, bytes: &[u8], envelope: &Envelope, caller: &Caller<'_>) -> nix::Result<usize> {
         let simulated = self.ensure_bound()?;
         let local = self.endpoint.local.get();
         let route = match &envelope.to {
@@ -144,6 +145,8 @@ impl Socket for UdpSocket {
         if self.common.shut.get().writing {
             return Err(Errno::EPIPE);
         }
+        let to = route.destination;
+        (caller.kernel.observer)(Observation::Sends { port: local.port(), to, may_answer: true, bytes });
         simulated
             .send_from(SocketAddr::new(route.source, local.port()), route.destination, bytes)
             .map_err(errno)

@@ -12,6 +12,7 @@ use super::{
     Class, Common, Directions, Envelope, Identity, Options, Received, Socket, SocketName, State, when,
 };
 use crate::files::{Caller, Inode};
+use crate::observer::Observation;
 
 /// The largest message of a stream: `SKB_MAX_HEAD(0) + UNIX_SKB_FRAGS_SZ`.
 const CHUNK_BYTES_MAX: usize = 36_544;
@@ -154,6 +155,7 @@ impl UnixSocket {
         self.point_at(&other, listener.peer_identity.get());
         listener.unaccepted.borrow_mut().push_back(other);
         listener.common.changed();
+        (caller.kernel.observer)(Observation::Connects(None));
         Ok(())
     }
 

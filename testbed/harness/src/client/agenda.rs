@@ -26,6 +26,8 @@ use crate::workload::{self, Arrival, FinalStep, Operation, Workload};
 pub const FINAL: u64 = u32::MAX as u64;
 /// A visit reads this many of the keys that its client has written last.
 const VISIT_KEYS: usize = 8;
+/// How often a client looks whether the others' last operations have ended.
+const WRITES_POLL: Duration = Duration::from_millis(10);
 
 /// An operation that a client is to perform now.
 #[non_exhaustive]
@@ -194,8 +196,17 @@ impl<O: Operation> Agenda<O> {
         Request { operation, arrival, node, due: None }
     }
 
+    /// Whether it is still open if the run needs final reads.
+    fn awaits_writes(&self) -> bool {
+        let records = self.records.borrow();
+        self.read_back.awaits_writes && !records.has_acknowledged_write() && records.outages.in_flight() > 0
+    }
+
     /// The next step after the load. With `None` the client has finished, and must not ask again.
     pub fn final_step(&mut self, now: Time) -> Option<FinalStep<Request<O>>> {
+        if self.awaits_writes() {
+            return Some(FinalStep::Pause(WRITES_POLL));
+        }
         let reads = self.final_reads.get_or_insert_with(|| {
             // Nothing can be lost before a write is acknowledged. So nobody waits for a system that never worked.
             let is_needed = self.read_back.at_end && self.records.borrow().has_acknowledged_write();
@@ -225,7 +236,8 @@ impl<O: Operation> Agenda<O> {
     pub fn ended(&mut self, operation: &O, is_answered: bool, now: Time) {
         let records = &mut *self.records.borrow_mut();
         match std::mem::replace(&mut self.reason, Reason::Load) {
-            Reason::Load => records.written.answered += u64::from(is_answered && operation.is_write()),
+            Reason::Load if operation.is_write() => records.written.end_write(is_answered, now),
+            Reason::Load => {}
             Reason::Guard { key, epoch } if is_answered => {
                 records.written.epochs.insert(key, epoch);
             }
@@ -238,6 +250,9 @@ impl<O: Operation> Agenda<O> {
             }
             Reason::Final(read) => {
                 let reads = self.final_reads.as_mut().expect("a final read has been requested");
+                if let Some(node) = read.node {
+                    *records.written.final_answers.entry(node).or_default() |= is_answered;
+                }
                 if !is_answered {
                     reads.failed(read);
                 } else if reads.answered(read, now) {

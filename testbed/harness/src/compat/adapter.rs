@@ -122,6 +122,7 @@ impl<S: FaultTarget> Nodes for Adapter<'_, S> {
 
     fn capabilities(&self) -> Capabilities<'_> {
         Capabilities {
+            quiet: None,
             requests: Some(self),
             durability: Some(self),
             files: Some(self),

@@ -18,7 +18,7 @@ mod sentences;
 mod system;
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -125,6 +125,7 @@ impl From<&Plan> for RunSpec {
             None => ScheduleEntry::Fault(fault),
         };
         Self {
+            passed_over: BTreeSet::new(),
             scenario: plan.scenario,
             seed: plan.seed,
             bugs: plan.bugs,
@@ -145,7 +146,6 @@ impl From<&Plan> for RunSpec {
             client_targets: BTreeMap::new(),
             fault_details: BTreeMap::new(),
             busy_loops: Vec::new(),
-            stall_tape: None,
             takes_assertions: false,
             extends_path: false,
             load_start: Time::ZERO,

@@ -16,7 +16,9 @@ use timeline::Recorder;
 use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
-use crate::report::{Ending, Fact, FaultLog, Fired, GuestReport, NodeAnswers, Report, RunWarning, lasting};
+use crate::report::{
+    Basis, Ending, Fact, FaultLog, Fired, GuestReport, NodeAnswers, Report, RunWarning, lasting,
+};
 use crate::shell::Shell;
 use crate::watch::coverage::Coverage;
 
@@ -119,6 +121,8 @@ pub struct RunResult {
     pub answers: Vec<NodeAnswers>,
     /// The ways in which a run without a violation has tested less than its scenario suggests.
     pub warnings: BTreeSet<RunWarning>,
+    /// The facts on which a pass of Linux programs rests. Other runs have none.
+    pub basis: Basis,
     /// When the history broke its model, if that was found only after the run. Later events are no cause.
     pub violated_at: Option<Time>,
     /// The end of the [start-up](crate::RunSpec::has_start_up). The times of the spec count from here.

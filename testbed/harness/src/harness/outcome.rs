@@ -15,7 +15,7 @@ use crate::client::FINAL;
 use crate::nemesis::Nemesis;
 use crate::report::limit::{Ask, Unfinished};
 use crate::report::measurements::Measurements;
-use crate::report::{Ending, Latency, Report};
+use crate::report::{Basis, Ending, Latency, Report};
 use crate::spec::RunSpec;
 
 impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
@@ -78,10 +78,19 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         if ending == Ending::Passed && vacuity::is_preload_too_short(&spec, &from, &faults.faults) {
             ending = Ending::Undecided(vacuity::SHORT_PRELOAD.to_owned());
         }
+        let mut basis = Basis::default();
+        if let Some(review) = review.as_ref().filter(|_| ending == Ending::Passed) {
+            basis = review.basis(records, &faults.faults);
+            basis.extend(vacuity::unanswered_nodes(&spec, records, &extent.damaged));
+        }
+        if let Some(doubt) = basis.doubt_of_run() {
+            ending = Ending::Undecided(doubt.to_string());
+            basis = Basis::default();
+        }
         let mut warnings = BTreeSet::new();
         if is_whole && ending.violation().is_none() {
             warnings = vacuity::warnings(&spec, records, &faults.faults);
-            warnings.extend(review.iter().flat_map(|review| review.warnings(&faults.faults)));
+            warnings.extend(basis.gaps().into_iter().map(|(gap, _)| gap));
         }
         if let Ending::Violation(violation) = &mut ending {
             violation.add_all(facts);
@@ -131,6 +140,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             guests: None,
             answers: records.answers.rows(),
             warnings,
+            basis,
             violated_at,
             load_start,
         })

@@ -12,7 +12,7 @@ use crate::history::records::Records;
 use crate::measure::Sample;
 use crate::nemesis::{Nemesis, Nodes};
 use crate::report::panics::Caught;
-use crate::report::{Ending, Fact, FaultLog, FiredFault, RunWarning, Violation};
+use crate::report::{Basis, Ending, Fact, FaultLog, FiredFault, Violation};
 use crate::spec::RunSpec;
 
 /// The nodes and clients of a run.
@@ -191,8 +191,8 @@ pub trait Review {
     /// Returns the ending of a run that stopped at `now`, and whose history has been checked.
     fn ending(&self, ending: Ending, records: &Records, faults: &[FiredFault], now: Time) -> Ending;
 
-    /// The further warnings of a run that came to its planned end without a violation.
-    fn warnings(&self, faults: &[FiredFault]) -> Vec<RunWarning>;
+    /// The facts on which a pass of the run would rest.
+    fn basis(&self, records: &Records, faults: &[FiredFault]) -> Basis;
 }
 
 /// The node that a fault takes down, if any.

@@ -1,4 +1,6 @@
-//! Tells whether a run without a violation has tested what its scenario says.
+//! Tells whether the clients of a run without a violation have tested what its scenario says.
+//!
+//! [`Basis`](crate::report::Basis) judges the checks, the services and the faults of Linux programs.
 
 use std::collections::BTreeSet;
 
@@ -7,7 +9,7 @@ use contract::NodeId;
 use super::system::SystemProfile;
 use crate::history::records::Records;
 use crate::measure::Sample;
-use crate::report::{FiredFault, RunWarning};
+use crate::report::{BasisFact, FiredFault, RunWarning};
 use crate::spec::RunSpec;
 use crate::spec::plan::{Kind, is_of_swarm, origin};
 
@@ -57,6 +59,16 @@ fn needs_write(spec: &RunSpec, profile: SystemProfile) -> bool {
 
 fn with_cause(what: &str, cause: Option<&str>) -> String {
     cause.map_or_else(|| what.to_owned(), |cause| format!("{what}: {cause}"))
+}
+
+/// The nodes that once answered clients, but none of their final reads. A node with a `damaged` disk may stay down.
+pub(super) fn unanswered_nodes(spec: &RunSpec, records: &Records, damaged: &[NodeId]) -> Vec<BasisFact> {
+    let silent = records.answers.silent_nodes();
+    let is_unanswered = |(node, has_answered): &(&NodeId, &bool)| {
+        !**has_answered && !silent.contains(node) && !damaged.contains(node)
+    };
+    let nodes = records.written.final_answers.iter().filter(is_unanswered);
+    nodes.map(|(node, _)| BasisFact::Unanswered(spec.node_names().of(*node))).collect()
 }
 
 pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[FiredFault]) -> BTreeSet<RunWarning> {

@@ -147,6 +147,11 @@ impl Records {
         self.written.answered > self.swaps.refused
     }
 
+    /// How many of the workloads' last writes have failed in a row, and when the last one did.
+    pub fn last_failed_writes(&self) -> (u64, Time) {
+        (self.written.failures_in_a_row, self.written.latest_end)
+    }
+
     /// The recorder of the run's timeline.
     #[inline]
     pub fn recorder(&self) -> Recorder {

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use contract::Bytes;
+use contract::{Bytes, NodeId, Time};
 
 /// A key in the form that its family of operations uses.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +24,19 @@ pub(crate) struct Written {
     pub(crate) epochs: BTreeMap<WrittenKey, u64>,
     /// The number of those keys for which some node has answered a final read.
     pub(crate) read_at_end: usize,
+    /// The nodes that final reads have named, and whether each has answered one.
+    pub(crate) final_answers: BTreeMap<NodeId, bool>,
+    /// The writes that have failed since the latest answer to one.
+    pub(crate) failures_in_a_row: u64,
+    pub(crate) latest_end: Time,
     /// Whether a key was to be read back, but its workload has no reads.
     pub(crate) lacks_reads: bool,
+}
+
+impl Written {
+    pub(crate) fn end_write(&mut self, is_answered: bool, now: Time) {
+        self.answered += u64::from(is_answered);
+        self.failures_in_a_row = if is_answered { 0 } else { self.failures_in_a_row + 1 };
+        self.latest_end = now;
+    }
 }

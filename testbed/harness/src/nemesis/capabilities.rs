@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use contract::{Control, Membership, NodeId};
+use contract::{Control, Membership, NodeId, Time};
 use sim::code::StallRule;
 use timeline::Sentence;
 
@@ -22,6 +22,13 @@ pub struct Capabilities<'a> {
     pub stops: Option<&'a dyn GracefulStop>,
     pub stalls: Option<&'a dyn Stalls>,
     pub own_faults: Option<&'a dyn OwnFaults>,
+    pub quiet: Option<&'a dyn QuietRequests>,
+}
+
+/// The system may ask for a time without faults during the load. It wakes the nemesis after each request.
+pub trait QuietRequests {
+    /// The latest end of any period that it has asked for.
+    fn quiet_until(&self) -> Time;
 }
 
 /// Nodes take an operator's requests, such as elections and changes of members.

@@ -249,6 +249,11 @@ impl Executor {
         self.in_force.end_all(self.nodes, &core, &self.limiter, context);
     }
 
+    pub(super) fn heal_every_node(&mut self, context: &mut FaultContext<'_>) {
+        let all = (1..=self.nodes).map(NodeId).collect();
+        self.in_force.end_all(self.nodes, &all, &self.limiter, context);
+    }
+
     /// Draws the nodes whose faults end.
     fn draw_core(&self, context: &FaultContext<'_>) -> BTreeSet<NodeId> {
         let all = (1..=self.nodes).map(NodeId);

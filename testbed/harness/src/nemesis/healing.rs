@@ -76,7 +76,7 @@ impl FaultsInForce {
         limiter: &FaultLimiter,
         context: &mut FaultContext<'_>,
     ) {
-        assert!(context.tail.has_begun, "only the quiet tail ends all faults");
+        assert!(context.tail.has_begun, "only a quiet period ends all faults");
         let mut of_world = Vec::new();
         for (number, lasting) in std::mem::take(&mut self.by_number) {
             match lasting {

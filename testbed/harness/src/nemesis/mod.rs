@@ -20,6 +20,7 @@
 //! - Every draw is keyed by the fault and its number of chances so far, so one fault does not shift another's draws.
 //! - The trace and the report record each fired fault with its time, targets and cause, so it can be planned again.
 //! - No fault of the world lasts into the quiet tail, except on the nodes outside a core.
+//! - No fault is in force during a quiet period that the system has asked for.
 //! - A node that is written off never starts again.
 
 mod capabilities;
@@ -48,7 +49,8 @@ use sim::rng::Keys;
 use timeline::{NodeNames, Recorder};
 
 pub use self::capabilities::{
-    Capabilities, Durability, Files, GracefulStop, OwnFault, OwnFaults, Requests, SetUp, Stalls, Upgrades,
+    Capabilities, Durability, Files, GracefulStop, OwnFault, OwnFaults, QuietRequests, Requests, SetUp,
+    Stalls, Upgrades,
 };
 use self::clients::{ClientResolver, LockHolderQuery};
 use self::context::{FaultContext, QuietTail};
@@ -73,6 +75,8 @@ pub struct Nemesis {
     alarms: SharedAlarms,
     keys: Keys,
     tail: QuietTail,
+    /// The end of the latest quiet period that the system has asked for.
+    quiet_until: Time,
     /// Whether the load has ended before its time. The faults that are still planned then lapse.
     has_ended_early: bool,
     limits: Limits,
@@ -110,6 +114,7 @@ impl Nemesis {
             alarms,
             keys: Keys::new(spec.seed),
             tail: QuietTail { from: Time::FAR, has_begun: false },
+            quiet_until: Time::ZERO,
             has_ended_early: false,
             limits: spec.limits,
             faults: Vec::new(),
@@ -139,7 +144,8 @@ impl Nemesis {
         &self.entries
     }
 
-    pub(crate) fn faults(&self) -> &[FiredFault] {
+    /// The same, with their sentences.
+    pub fn faults(&self) -> &[FiredFault] {
         &self.faults
     }
 
@@ -178,6 +184,7 @@ impl Nemesis {
     pub(crate) fn wake(&mut self, wake: Wake, system: &mut dyn Nodes) {
         let context =
             &mut FaultContext { system, keys: self.keys, tail: self.tail, recorder: self.recorder.clone() };
+        self.grant_quiet(context);
         match wake {
             Wake::Fault(_) | Wake::Quiet if self.has_ended_early => {}
             Wake::Fault(id) => match self.triggers.on_due(id, context) {
@@ -200,6 +207,20 @@ impl Nemesis {
             }
             Wake::Measure => unreachable!("Wake::Measure is handled by the harness, not the nemesis"),
         }
+    }
+
+    /// Heals all faults at a new request for quiet. During that period, all parts act as in the quiet tail.
+    fn grant_quiet(&mut self, context: &mut FaultContext<'_>) {
+        let Some(until) = context.system.capabilities().quiet.map(QuietRequests::quiet_until) else { return };
+        let now = context.now();
+        if until <= now || self.tail.has_begun {
+            return;
+        }
+        context.tail = QuietTail { from: now, has_begun: true };
+        if self.quiet_until <= now {
+            self.executor.heal_every_node(context);
+        }
+        self.quiet_until = until;
     }
 
     fn on_stopped(&mut self, context: &mut FaultContext<'_>) {
@@ -233,7 +254,11 @@ impl Nemesis {
 
     fn fire(&mut self, mut firing: Firing, context: &mut FaultContext<'_>) {
         let clients = self.clients.resolve(&firing.name, &self.keys, context.now());
-        let effect = self.executor.strike(&mut firing, &clients, context);
+        let effect = if context.now() < self.quiet_until {
+            Err("withheld: the test has asked for quiet".into())
+        } else {
+            self.executor.strike(&mut firing, &clients, context)
+        };
         let Firing { name, action, trigger, cause } = firing;
         let action = effect.is_ok().then_some(action);
         let (Ok(effect) | Err(effect)) = effect;

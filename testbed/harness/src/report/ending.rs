@@ -7,6 +7,10 @@ use timeline::{Blame, FindingKind, NodeNames, Sentence};
 
 use super::limit::Unfinished;
 use super::{Account, Explanation, Fact, FailedAssertion, Finding, Subjects, Verdict};
+use crate::spec::RunSpec;
+
+/// The most failed assertions that one seed goes beyond. Each costs a further run.
+const PASSED_OVER_MAX: usize = 16;
 
 /// The outcome of a run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -48,6 +52,9 @@ pub struct Violation {
 }
 
 impl Violation {
+    /// The name of the check that a program's own assertion fails.
+    pub const PROPERTY: &'static str = "property";
+
     /// A violation of the check with this name, without subjects or facts.
     pub fn stating(check: &str, statement: impl Into<Sentence>) -> Self {
         let mut violation = Self::new(check, String::new());
@@ -144,6 +151,18 @@ impl Violation {
             Some(contract::Address::Node(node)) => self.with_nodes([node]),
             _ => self,
         }
+    }
+
+    /// The run that has the events of `spec` up to this violation, and then goes on. `None` unless this is a failed
+    /// assertion of a Linux program.
+    ///
+    /// Each run still ends at its one violation. So a later failure has an ordinary replay, which shrinks.
+    pub fn spec_beyond(&self, spec: &RunSpec) -> Option<RunSpec> {
+        if self.check != Self::PROPERTY || spec.passed_over.len() >= PASSED_OVER_MAX {
+            return None;
+        }
+        let mut beyond = spec.clone();
+        beyond.passed_over.insert(self.signature.clone()).then_some(beyond)
     }
 
     /// Its mark in a timeline.

@@ -2,6 +2,7 @@
 
 mod account;
 mod answers;
+mod basis;
 pub mod cost;
 mod ending;
 mod fact;
@@ -32,6 +33,7 @@ use timeline::{Sentence, sentence};
 pub use self::account::{Account, Explanation};
 pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
+pub use self::basis::{Basis, BasisFact, Doubt};
 pub use self::ending::{Ending, Violation};
 pub use self::fact::{Fact, FailedAssertion, FaultEffect, OperationWindow, OutputExcerpt, ProgramExit};
 pub use self::faults::{FaultLog, FiredFault, SituationCount};

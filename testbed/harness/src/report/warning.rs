@@ -19,14 +19,52 @@ pub enum RunWarning {
     NoReads,
     /// The run has no client, no test, no assertion and no pattern of output.
     NoChecks,
-    /// No fault struck during the test's `run`. It may have ended too soon.
+    /// No fault struck. A test may have ended too soon.
     RunWithoutFaults,
     /// A listed fault was to stall threads, but none came to one of its places.
     NoStall,
     /// A program failed only because it saw breakpoints in its code, so the run was repeated without any.
     SeesBreakpoints,
-    /// The container with this name has exited with status 0, and is no job.
+    /// The node with this name has exited with status 0, although it seems meant to stay up.
     ExitedContainer(String),
+    /// This command of the test got more time after the faults, and did not end.
+    HungCommand(String),
+    /// No command of the test was judged, and nothing else checked the run.
+    UnfinishedTest,
+    /// The test made connections, but only within its machine, which no fault struck.
+    LocalTest,
+    /// The end of the load stopped this command, although it ends by itself in other runs.
+    StoppedCommand(String),
+    /// This command did not fail, but printed this line.
+    IgnoredComplaint(String, String),
+    /// This command was stopped before it wrote to this file.
+    UnflushedFile(String, String),
+    /// This node gave errors such as this one, while no fault was in force.
+    ErrorAnswers(String, String),
+    /// This node has not listened again since its restart.
+    NotListening(String),
+    /// This node went on after it had printed this failure.
+    PrintedFailure(String, String),
+    /// A child process on this node has failed, as the text says.
+    FailedChild(String, String),
+    /// The clients' last writes all failed, long after the last fault.
+    FailedWrites,
+    /// This node was called while no fault was in force, and did not answer.
+    NoAnswer(String),
+    /// This server was not called after the faults.
+    UncalledService(String),
+    /// This server never answered another machine.
+    UnusedService(String),
+    /// This node did not work at the end, after a fault had damaged its disk.
+    ExcusedNode(String),
+    /// The process of this node failed, and its policy started it again.
+    RestartedProcess(String),
+    /// The process of this node keeps exiting with status 0, and its policy starts it again.
+    CyclingProcess(String),
+    /// The listed fault with this name struck only links or disks that were not in use.
+    HarmlessFault(String),
+    /// The same holds for all faults of the swarm.
+    HarmlessSwarm,
 }
 
 impl RunWarning {
@@ -38,12 +76,59 @@ impl RunWarning {
             Self::ExitedContainer(name) => {
                 sentence!("{name} exited with status 0; `exits = false` makes that a finding")
             }
+            Self::HungCommand(name) => sentence!("`{name}` did not end after the faults; it may hang"),
+            Self::UnfinishedTest => "no check of the test finished".into(),
+            Self::LocalTest => "no connection of the test left its machine, so no fault could affect it; \
+                                call the services by their names"
+                .into(),
+            Self::StoppedCommand(name) => {
+                sentence!(
+                    "`{name}` was stopped before its end, so its checks did not run; lengthen `budget.time`"
+                )
+            }
+            Self::IgnoredComplaint(name, line) => {
+                sentence!("`{name}` did not fail, but printed: {line}", line = Sentence::quote(line))
+            }
+            Self::UnflushedFile(name, path) => {
+                sentence!(
+                    "`{name}` was stopped before it wrote to {path}; flush each line",
+                    path = Sentence::quote(path)
+                )
+            }
+            Self::ErrorAnswers(name, error) => {
+                sentence!(
+                    "{name} answered with errors while no fault was in force: {error}",
+                    error = Sentence::quote(error)
+                )
+            }
+            Self::NotListening(name) => sentence!("{name} did not listen again after its restart"),
+            Self::PrintedFailure(name, line) => {
+                sentence!("{name} stayed up, but printed: {line}", line = Sentence::quote(line))
+            }
+            Self::FailedChild(name, how) => {
+                sentence!("a process on {name} failed unnoticed: {how}", how = Sentence::quote(how))
+            }
+            Self::FailedWrites => "the clients' writes still failed long after the last fault".into(),
+            Self::NoAnswer(name) => sentence!("{name} left calls unanswered while no fault was in force"),
+            Self::UncalledService(name) => {
+                sentence!("nothing checked that {name} answers after the faults; call it in `test.finally`")
+            }
+            Self::UnusedService(name) => sentence!("{name} listened, but never answered another machine"),
+            Self::ExcusedNode(name) => {
+                sentence!("{name} did not work at the end; that is excused, because a fault damaged its disk")
+            }
+            Self::RestartedProcess(name) => {
+                sentence!("{name} failed, and was restarted; `restart = \"no\"` makes that a finding")
+            }
+            Self::CyclingProcess(name) => sentence!("{name} keeps exiting with status 0, and is restarted"),
+            Self::HarmlessFault(name) => {
+                sentence!("the fault `{name}` struck only idle links or empty disks")
+            }
+            Self::HarmlessSwarm => "the faults struck only idle links or empty disks".into(),
             Self::NoReads => "the workload has no reads, so a lost write cannot show".into(),
             Self::RunWithoutFaults => "no fault struck during the test".into(),
             Self::NoStall => "no thread stalled, because none came to a place for stalls".into(),
-            Self::SeesBreakpoints => {
-                "a program reads its own code, so this run had no stalls and no coverage".into()
-            }
+            Self::SeesBreakpoints => "a program reads its own code, so stalls and coverage were off".into(),
             Self::NoChecks => "only exits were checked; add a [test], a client or assertions".into(),
         }
     }

@@ -21,7 +21,7 @@ mod services;
 mod sql;
 mod system;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZeroU32;
 use std::time::Duration;
 
@@ -116,10 +116,6 @@ pub struct RunSpec {
     /// The loops of commands in which other threads get to run. A run that meets a further one starts again with it.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub busy_loops: Vec<BusyLoop>,
-    /// Each attempt at a run of commands gets one of its own.
-    #[doc(hidden)]
-    #[serde(skip)]
-    pub stall_tape: Option<sim::code::StallTape>,
     /// The fault limit.
     #[serde(default)]
     pub limits: Limits,
@@ -152,6 +148,10 @@ pub struct RunSpec {
     pub founders: Option<Membership>,
     /// The checks.
     pub checks: Checks,
+    /// The signatures of failed assertions that do not end the run. See
+    /// [`Violation::spec_beyond`](crate::report::Violation::spec_beyond).
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub passed_over: BTreeSet<String>,
     /// Further demands on the quiet tail.
     #[serde(default, skip_serializing_if = "is_default")]
     pub recovery: RecoverySpec,
@@ -219,12 +219,12 @@ impl RunSpec {
             client_targets: BTreeMap::new(),
             fault_details: BTreeMap::new(),
             busy_loops: Vec::new(),
-            stall_tape: None,
             limits: Limits::default(),
             zones: Vec::new(),
             places: Vec::new(),
             founders: None,
             checks,
+            passed_over: BTreeSet::new(),
             spares_recovery: false,
             spares_set_up: false,
             shares_set_up: false,

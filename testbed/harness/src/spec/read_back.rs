@@ -11,4 +11,7 @@ pub struct ReadBackSpec {
     pub after_restarts: bool,
     /// After the load, through every node.
     pub at_end: bool,
+    /// Whether those reads wait while another client may still get the run's first acknowledgement.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_writes: bool,
 }

@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-/// Further demands of [`Checks::liveness`](crate::spec::plan::Checks::liveness). Each is off by default.
+/// Further demands of [`Checks::liveness`](crate::spec::plan::Checks::liveness), and the rules by which services
+/// recover. Each is off by default.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 #[non_exhaustive]
@@ -18,4 +19,10 @@ pub struct RecoverySpec {
     /// The least length of the quiet tail, if the run is to end as soon as it meets all demands.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_after: Option<Duration>,
+    /// Whether each service must stay up for some time after the faults.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub stays_up: bool,
+    /// Whether the system may ask for a quiet period during the load.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub grants_quiet: bool,
 }

@@ -2,7 +2,7 @@
 //! `_assertinfo.py` of the Python SDK 0.4.0).
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 use std::rc::Rc;
 
 use contract::Address;
@@ -12,10 +12,10 @@ use timeline::{Sentence, sentence};
 
 use super::lifecycle::Lifecycle;
 use super::output::OutputLog;
+use super::records::RecordBuffers;
 use harness::report::{Ending, Properties, PropertyKind, Violation, lasting};
 use harness::text::{shown, shown_up_to};
 
-const RECORD_BYTES_MAX: usize = 1 << 20;
 /// More than this means that names hold varying data, which belongs into an assertion's details.
 const PROPERTIES_MAX: usize = 10_000;
 const DETAILS_CHARACTERS_MAX: usize = 1000;
@@ -72,56 +72,41 @@ impl Assertion {
     }
 }
 
-/// The unfinished record of each process of one machine.
-#[derive(Default)]
-pub(super) struct RecordBuffers(BTreeMap<i32, Vec<u8>>);
-
-impl RecordBuffers {
-    /// Takes a write, and returns the records that it completes. A script may omit the newline, or use several lines.
-    fn complete(&mut self, process: i32, bytes: &[u8]) -> Result<Vec<Value>, String> {
-        let mut text = self.0.remove(&process).unwrap_or_default();
-        text.extend(bytes);
-        let mut stream = serde_json::Deserializer::from_slice(&text).into_iter();
-        let mut records = Vec::new();
-        while let Some(record) = stream.next() {
-            let rest = &text[stream.byte_offset()..];
-            match record {
-                Ok(record) => records.push(record),
-                Err(error) if error.is_eof() && rest.len() <= RECORD_BYTES_MAX => {
-                    self.0.insert(process, rest.to_vec());
-                    break;
-                }
-                Err(error) if error.is_eof() => return Err("it has more than 1 MiB".to_owned()),
-                Err(_) => {
-                    return Err(format!("this is not JSON: {}", shown(String::from_utf8_lossy(rest).trim())));
-                }
-            }
-        }
-        Ok(records)
-    }
-}
-
 /// The properties of a run: the guests' assertions, and the results of the test's and the operator's commands.
 pub(crate) struct Assertions {
     lifecycle: Rc<Lifecycle>,
     output: Rc<OutputLog>,
     pub(crate) properties: RefCell<Properties>,
     are_evaluated: Cell<bool>,
+    have_checked: Cell<bool>,
+    /// See [`RunSpec::passed_over`](harness::RunSpec::passed_over).
+    passed_over: BTreeSet<String>,
 }
 
 impl Assertions {
-    pub(super) fn new(lifecycle: &Rc<Lifecycle>, output: &Rc<OutputLog>) -> Self {
+    pub(super) fn new(
+        lifecycle: &Rc<Lifecycle>,
+        output: &Rc<OutputLog>,
+        passed_over: BTreeSet<String>,
+    ) -> Self {
         Self {
             lifecycle: Rc::clone(lifecycle),
             output: Rc::clone(output),
             properties: RefCell::default(),
             are_evaluated: Cell::new(false),
+            have_checked: Cell::new(false),
+            passed_over,
         }
     }
 
     /// Whether a guest has evaluated an assertion.
     pub(crate) fn are_evaluated(&self) -> bool {
         self.are_evaluated.get()
+    }
+
+    /// Whether a guest has evaluated an assertion that can fail. `reachable` and `sometimes` cannot.
+    pub(crate) fn have_checked(&self) -> bool {
+        self.have_checked.get()
     }
 
     /// Takes a process's write to the file of the SDKs.
@@ -166,12 +151,18 @@ impl Assertions {
             return Ok(());
         }
         self.are_evaluated.set(true);
+        if kind.is_violated_by(false) {
+            self.have_checked.set(true);
+        }
         self.evaluate(&name, kind, assertion.condition);
         if kind.is_violated_by(assertion.condition) {
             let how = if kind == PropertyKind::Unreachable { "was reached" } else { "is false" };
             let message = sentence!("`{name}` {how} on {machine}", name = Sentence::quote(&name), machine);
             let mut violation =
-                Violation::stating("property", message).with_shape(name).with_machine(Some(machine));
+                Violation::stating(Violation::PROPERTY, message).with_shape(name).with_machine(Some(machine));
+            if self.passed_over.contains(&violation.signature) {
+                return Ok(());
+            }
             violation.add_all(assertion.evidence());
             self.output.add_last_lines(machine, &mut violation);
             self.lifecycle.control.fail(machine, violation);
@@ -184,25 +175,6 @@ impl Assertions {
         self.properties.borrow_mut().evaluate(name, kind, is_true);
         if kind == PropertyKind::Reachable || kind == PropertyKind::Sometimes && is_true {
             program::sometimes(lasting(name));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn records_are_joined_for_each_process_wherever_the_writes_end() {
-        let text = "{\"a\": [1.5, true, \"é\\n\"]}\n{\n\"b\": null}".as_bytes();
-        for cut in 0..text.len() {
-            let mut buffers = RecordBuffers::default();
-            let mut records = buffers.complete(1, &text[..cut]).expect("a part of a record is no error");
-            assert_eq!(buffers.complete(2, b"{}\n"), Ok(vec![json!({})]), "cut at {cut}");
-            records.extend(buffers.complete(1, &text[cut..]).expect("the rest completes it"));
-            assert_eq!(records, [json!({"a": [1.5, true, "é\n"]}), json!({"b": null})], "cut at {cut}");
         }
     }
 }

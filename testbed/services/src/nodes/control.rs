@@ -33,6 +33,14 @@ impl RunControl {
         self.world.upgrade().expect("faults strike only while the world exists").disk_entries(node)
     }
 
+    pub(crate) fn events(&self) -> u64 {
+        self.world.upgrade().map_or(0, |world| world.stats().events)
+    }
+
+    pub(crate) fn has_files(&self, node: NodeId) -> bool {
+        self.world.upgrade().is_some_and(|world| world.disk_bytes(node) > 0)
+    }
+
     /// Makes the harness look at the run. It does that only after an event, and a system call is none.
     pub(super) fn alert(&self) {
         self.wake_nemesis(Wake::Alarm);
@@ -65,6 +73,15 @@ impl RunControl {
 
     pub(super) fn end_at_limit(&self, limit: Exceeded) {
         self.end(Ending::Limit(Unfinished::during(limit, self.now())));
+    }
+
+    /// The ending in place of a violation that these gaps of Seedbed may have caused on a node.
+    pub(crate) fn blame_gaps(&self, node: NodeId, gaps: &[String], violation: &Violation) -> Ending {
+        let gaps = gaps.join(", ");
+        let statement = sentence!("{node} may need what Seedbed does not support: {gaps}", node);
+        let account = violation.account();
+        let doubt = Violation::stating(&violation.check, statement).with_facts([account.statement]);
+        self.undecided(doubt.with_facts(account.facts))
     }
 
     /// Before any fault, the facts of a violation show only that the scenario does not work.

@@ -9,7 +9,7 @@ use std::rc::{Rc, Weak};
 use contract::{NodeId, Time};
 use harness::nemesis::CallTraps;
 use harness::report::GuestReport;
-use harness::spec::RunSpec;
+use harness::spec::{RecoverySpec, RunSpec};
 use process::{Container, Exit, FolderOrders, Linux, MappedFiles};
 use program::Packet;
 use sim::World;
@@ -18,6 +18,7 @@ use sim::config::WorldSettings;
 use timeline::Recorder;
 
 use super::assertions::Assertions;
+use super::contacts::ContactLog;
 use super::containers;
 use super::control::RunControl;
 use super::errands::Errands;
@@ -25,8 +26,10 @@ use super::expansion::Expander;
 use super::gaps::GapLog;
 use super::lifecycle::Lifecycle;
 use super::output::OutputLog;
+use super::quiet::QuietPeriod;
 use super::rehearsal_cache::Rehearsals;
 use super::stalls::StallLog;
+use super::symptoms::ChildFailures;
 use super::writes::WriteLedger;
 
 /// Holds the parts that the machines of a run share. Each part has one job, and the file with its name.
@@ -38,6 +41,8 @@ pub(crate) struct Deployment {
     pub(crate) assertions: Assertions,
     pub(crate) errands: Errands,
     pub(crate) stalls: StallLog,
+    pub(crate) quiet: QuietPeriod,
+    pub(crate) contacts: RefCell<ContactLog>,
     pub(crate) writes: RefCell<WriteLedger>,
     /// The error names an image that cannot be read.
     pub(crate) containers: Result<BTreeMap<NodeId, Container>, String>,
@@ -45,6 +50,7 @@ pub(crate) struct Deployment {
     pub(crate) settings: WorldSettings,
     /// See [`WorldSettings::hashed_folders`].
     pub(super) folder_orders: Option<FolderOrders>,
+    pub(crate) recovery: RecoverySpec,
     pub(crate) nodes: RefCell<BTreeMap<NodeId, NodeState>>,
     /// Each serves only its node's first boot. A node with a wiped disk must not get its old identity back.
     pub(crate) rehearsals: RefCell<Rehearsals>,
@@ -70,7 +76,10 @@ pub(crate) struct NodeState {
     /// The calls that have met a failing or full disk, since its last start.
     pub(crate) disk_errors: u64,
     /// The syncs that it has completed.
-    pub(super) syncs: u64,
+    pub(crate) syncs: u64,
+    pub(crate) child_failures: ChildFailures,
+    /// The first line in which one of its own processes reported the death of a thread.
+    pub(crate) death: Option<String>,
 }
 
 impl Deployment {
@@ -87,14 +96,17 @@ impl Deployment {
         let lifecycle = Rc::new(Lifecycle::new(&control, &expander, spec.has_start_up()));
         let output = Rc::new(OutputLog::new(&lifecycle, keeps_output));
         Self {
-            assertions: Assertions::new(&lifecycle, &output),
+            assertions: Assertions::new(&lifecycle, &output, spec.passed_over.clone()),
             errands: Errands::new(&lifecycle),
-            stalls: StallLog::new(&control, spec.stall_tape.clone()),
+            stalls: StallLog::new(&control),
+            quiet: QuietPeriod::new(&lifecycle),
+            contacts: RefCell::default(),
             writes: RefCell::new(WriteLedger::new(spec, recorder.clone())),
             containers: containers::of_run(commands),
             traps: Rc::default(),
             settings: spec.settings.clone(),
             folder_orders: spec.settings.hashed_folders.then(|| FolderOrders::new(spec.world.seed)),
+            recovery: spec.recovery,
             nodes: RefCell::default(),
             rehearsals: RefCell::default(),
             busy_loops: spec.busy_loops.clone(),

@@ -46,7 +46,7 @@ struct Line {
     is_since_start: bool,
 }
 
-fn looks_like_error(line: &str) -> bool {
+pub(crate) fn looks_like_error(line: &str) -> bool {
     let line = line.to_ascii_lowercase();
     // An indented line belongs to a stack trace or to a page of help.
     !line.starts_with(' ') && ERROR_WORDS.iter().any(|word| line.contains(word))
@@ -63,6 +63,7 @@ impl Excerpt {
         self.last.push_back(Line { text, is_error, is_since_start: true });
         if self.last.len() > LAST_LINES
             && let Some(Line { text, is_error: true, is_since_start: true }) = self.last.pop_front()
+            && !self.earlier_errors.contains(&text)
         {
             self.earlier_errors.push(text);
         }

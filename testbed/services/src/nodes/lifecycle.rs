@@ -3,13 +3,18 @@
 use std::cell::{Cell, RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
-use contract::NodeId;
+use contract::{NodeId, Time};
 use harness::nemesis::GracefulStop;
 use process::Changes;
 
 use super::control::RunControl;
 use super::expansion::Expander;
+use super::uptime::Lives;
+
+/// The time that a system gets after a fault to elect a leader and to connect again. Its errors mean nothing until then.
+const SETTLING_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -41,15 +46,16 @@ pub(crate) struct NodeStatus {
     /// Why its latest probe failed.
     pub(super) complaint: Option<String>,
     /// Whether its main process has started, and has not failed since.
-    pub(super) is_running: bool,
+    pub(crate) is_running: bool,
     pub(super) has_ever_run: bool,
     /// Whether its main process has exited with status 0, as it may.
-    pub(super) has_completed: bool,
+    pub(crate) has_completed: bool,
     /// The patterns of probes that its output has matched since its main process started.
     pub(super) printed: BTreeSet<String>,
     pub(crate) is_stopping: bool,
     /// Whether it was asked to stop, and has not been healthy since.
     pub(crate) is_awaited: bool,
+    pub(crate) lives: Lives,
 }
 
 impl NodeStatus {
@@ -73,6 +79,10 @@ pub(crate) struct Lifecycle {
     pub(super) expander: Rc<Expander>,
     has_start_up: bool,
     phase: Cell<Phase>,
+    pub(crate) load_start: Cell<Time>,
+    pub(crate) recovery_start: Cell<Option<Time>>,
+    /// The time by which all faults so far will have ended, if any has struck.
+    pub(crate) faults_end: Cell<Option<Time>>,
     statuses: RefCell<BTreeMap<NodeId, NodeStatus>>,
     /// Announces each change here and in a [`NodeStatus`], across machines.
     changes: Changes,
@@ -94,6 +104,9 @@ impl Lifecycle {
             has_start_up,
             statuses: RefCell::default(),
             phase: Cell::new(if has_start_up { Phase::StartUp } else { Phase::Load }),
+            load_start: Cell::new(Time::ZERO),
+            recovery_start: Cell::new(None),
+            faults_end: Cell::new(None),
             changes: Changes::default(),
             formed: RefCell::default(),
             is_setup_complete: Cell::new(false),
@@ -110,6 +123,21 @@ impl Lifecycle {
         self.phase.get()
     }
 
+    pub(crate) fn has_fault_struck(&self) -> bool {
+        self.faults_end.get().is_some()
+    }
+
+    /// The end of the latest fault, or else the start of the load.
+    pub(crate) fn healed_at(&self) -> Time {
+        let planned = self.faults_end.get().unwrap_or(self.load_start.get());
+        planned.min(self.recovery_start.get().unwrap_or(Time::FAR))
+    }
+
+    /// Whether neither the start-up nor a fault explains an error at this time.
+    pub(crate) fn is_calm(&self, at: Time) -> bool {
+        self.phase() != Phase::StartUp && (!self.has_fault_struck() || at >= self.healed_at() + SETTLING_TIME)
+    }
+
     /// Waits for a condition on the lifecycle.
     pub(crate) async fn until(&self, mut condition: impl FnMut() -> bool) {
         self.changes.until(|| condition().then_some(())).await;
@@ -124,6 +152,7 @@ impl Lifecycle {
     pub(crate) fn begin_load(&self) {
         assert!(self.phase() == Phase::StartUp, "only a start-up can precede the load");
         self.phase.set(Phase::Load);
+        self.load_start.set(self.control.now());
         self.announce();
     }
 
@@ -133,6 +162,7 @@ impl Lifecycle {
             return;
         }
         self.phase.set(Phase::Recovery);
+        self.recovery_start.set(Some(self.control.now()));
         // A fault may have left a node unable to serve without stopping it.
         self.statuses.borrow_mut().values_mut().for_each(NodeStatus::doubt);
         self.announce();
@@ -141,6 +171,8 @@ impl Lifecycle {
     pub(super) fn after_down(&self, node: NodeId) {
         let mut status = self.status(node);
         status.stop_running();
+        status.lives.end(self.control.now());
+        status.lives.last_exit = None;
         status.is_stopping = false;
     }
 
@@ -153,14 +185,6 @@ impl Lifecycle {
         self.health(node) == Health::Healthy
             || self.damaged.borrow().contains(&node)
             || self.expander.commands.test_on(node).is_some()
-    }
-
-    /// The containers that have ended, although nothing waits for that.
-    pub(crate) fn exited_containers(&self) -> impl Iterator<Item = NodeId> {
-        self.expander.nodes().filter(|node| {
-            let rules = &self.expander.service(*node).rules;
-            rules.container.is_some() && !rules.is_job() && self.status(*node).has_completed
-        })
     }
 
     pub(super) fn awaits_setup_complete(&self) -> bool {

@@ -8,22 +8,27 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use contract::{Address, NodeId};
-use process::{Child, Command, Excess, Exit, Gap, Linux, MappedFiles, Observation, StartError};
+use process::{Child, Command, Excess, Exit, Gap, Linux, MappedFiles, Observation, STOP_FAULTS, StartError};
 use program::time::{sleep, timeout};
 use program::{Node, spawn};
 use serde_json::{Map, Value};
 
-use super::assertions::RecordBuffers;
 use super::certificates;
+use super::contacts::Sending;
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
 use super::expansion::Expander;
 use super::gaps::GAPS_MAX;
+use super::lifecycle::Phase;
+use super::quiet;
+use super::records::RecordBuffers;
 use super::stalls::NewStall;
+use super::symptoms::Complaints;
 use harness::nemesis::Wake;
 use harness::report::limit::{Exceeded, GuestResource};
 use harness::report::{Ending, lasting};
 
+const SIGKILL: i32 = 9;
 /// A longer line of output counts as several.
 const LINE_BYTES_MAX: usize = 32 << 10;
 /// The size of the longest answer to an operation. It bounds the memory that a wrong server can take.
@@ -49,6 +54,8 @@ pub(crate) struct GuestProcess {
     pub(crate) child: Child,
     /// Its own last lines.
     pub(crate) excerpt: RefCell<Excerpt>,
+    pub(crate) complaints: RefCell<Complaints>,
+    pub(crate) is_of_test: Cell<bool>,
     visibility: Visibility,
     /// The lines of JSON that answer operations.
     answers: RefCell<VecDeque<Map<String, Value>>>,
@@ -156,10 +163,16 @@ impl GuestMachine {
                 }
             }
         }
-        let child = self.linux.spawn(command)?;
+        let mut command = command.clone();
+        if self.deployment.recovery.grants_quiet && matches!(self.address, Address::Node(_)) {
+            command.environment.insert(quiet::VARIABLE.to_owned(), STOP_FAULTS.to_owned());
+        }
+        let child = self.linux.spawn(&command)?;
         let process = Rc::new(GuestProcess {
             child,
             excerpt: RefCell::default(),
+            complaints: RefCell::default(),
+            is_of_test: Cell::new(false),
             visibility,
             answers: RefCell::default(),
             is_output_closed: Cell::new(false),
@@ -182,7 +195,23 @@ impl GuestProcess {
         self.excerpt.borrow_mut().push(&plain);
         certificates::note_line(&deployment.report, &plain);
         if self.visibility == Visibility::Shown {
+            self.note_complaint(deployment, &plain);
             deployment.output.record_line(&Node::current(), line);
+        }
+    }
+
+    fn note_complaint(&self, deployment: &Deployment, line: &str) {
+        let complaints = &mut *self.complaints.borrow_mut();
+        complaints.read_for_death(line);
+        if self.is_of_test.get() {
+            return complaints.read_of_test(line);
+        }
+        if let (Some(death), Some(node)) = (complaints.death.take(), Node::current().id()) {
+            let state = &mut *deployment.node(node);
+            // A program may give up on a failing disk.
+            if state.disk_errors == 0 {
+                state.death.get_or_insert(death);
+            }
         }
     }
 
@@ -298,7 +327,11 @@ fn observe(
             deployment.writes.borrow_mut().sync_fails(node, deployment.control.now(), file)
         }
         Observation::DiskError => deployment.node(node).disk_errors += 1,
-        Observation::Listens(address) => _ = deployment.node(node).listening.insert(address),
+        Observation::Listens(address) => {
+            deployment.node(node).listening.insert(address);
+            deployment.lifecycle.status(node).lives.listen();
+            deployment.contacts.borrow_mut().listen(machine);
+        }
         Observation::HostPath(path) => _ = deployment.report.borrow_mut().host_paths.insert(path.to_owned()),
         Observation::UnsupportedCall(name) => {
             _ = deployment.report.borrow_mut().unsupported_calls.insert(name.to_owned())
@@ -321,9 +354,36 @@ fn observe(
                 site: lasting(&site.description()),
             });
         }
+        Observation::Connects(to) => {
+            deployment.contacts.borrow_mut().connect(machine, to, deployment.control.now())
+        }
+        Observation::Sends { port, to, may_answer, bytes } => {
+            let now = deployment.control.now();
+            let sending =
+                Sending { from: machine, port, to, bytes, now, is_calm: deployment.lifecycle.is_calm(now) };
+            let contacts = &mut *deployment.contacts.borrow_mut();
+            if may_answer { contacts.answer(&sending) } else { contacts.request(&sending) }
+        }
+        // A kill may come from Seedbed itself, while it changes the node's state.
+        Observation::ChildExits { exit: Exit::Signal(SIGKILL), .. } => {}
+        Observation::ChildExits { program, exit } if machine == node.into() => {
+            record_child_exit(deployment, node, program, exit)
+        }
+        Observation::QuietRequest(seconds) => deployment.quiet.request(machine, seconds),
         Observation::Progress => deployment.control.alert(),
         _ => {}
     }
+}
+
+fn record_child_exit(deployment: &Deployment, node: NodeId, program: &str, exit: Exit) {
+    let Deployment { lifecycle, expander, control, .. } = deployment;
+    let is_of_test = expander.commands.test_on(node).is_some() || expander.service(node).rules.has_templates;
+    // A test's children are mostly single requests. A service's are mostly workers, which must survive the faults.
+    let is_amid_faults = is_of_test && lifecycle.phase() == Phase::Load && !lifecycle.is_calm(control.now());
+    let is_stopping = lifecycle.status(node).is_stopping;
+    let state = &mut *deployment.node(node);
+    let is_excused = is_amid_faults || is_stopping || state.disk_errors > 0;
+    state.child_failures.note(program, exit, is_excused);
 }
 
 fn record_gap(deployment: &Deployment, machine: Address, gap: &Gap) {
@@ -333,7 +393,7 @@ fn record_gap(deployment: &Deployment, machine: Address, gap: &Gap) {
         report.gaps.insert(name);
     }
     if let Address::Node(node) = machine {
-        deployment.node(node).gaps.add(gap);
+        deployment.node(node).gaps.add(gap, deployment.control.now());
     }
     if !gap.is_probe {
         deployment.output.expect_error(machine);

@@ -8,12 +8,13 @@ use std::time::Duration;
 
 use contract::{NodeId, Time};
 use futures::future::{Either, LocalBoxFuture, join_all, select, select_all};
-use process::{Command, Exit, StopSignal};
+use process::{Command, Exit, STOP_FAULTS, StopSignal};
 use program::time::{sleep, timeout};
 
 use super::deployment::Deployment;
+use super::lifecycle::Phase;
 use super::machine::{GuestMachine, GuestProcess, await_last_lines};
-use super::{errands, readiness};
+use super::{errands, quiet, readiness};
 use crate::model::{Process, Stage};
 use harness::spec::{ExitPolicy, SignalName};
 
@@ -110,8 +111,17 @@ impl<'a> Boot<'a> {
         self.deployment.expander.service(self.node).processes.iter().filter(move |it| it.stage == stage)
     }
 
-    /// Writes the node's files, and sets up an empty disk. A set-up that a fault interrupts starts again from nothing.
     async fn prepare(&mut self) -> Result<(), String> {
+        self.prepare_files().await?;
+        if self.deployment.recovery.grants_quiet {
+            // A scenario may mount a read-only folder there. Only a request for quiet then fails.
+            let _ = self.machine.linux.write_file(STOP_FAULTS, quiet::PLACEHOLDER).await;
+        }
+        Ok(())
+    }
+
+    /// Writes the node's files, and sets up an empty disk. A set-up that a fault interrupts starts again from nothing.
+    async fn prepare_files(&mut self) -> Result<(), String> {
         let was_set_up = self.deployment.node(self.node).is_set_up;
         if was_set_up && !self.machine.linux.is_disk_empty().await {
             // A program may rewrite a file on its disk, so only the files in memory are written at each start.
@@ -182,6 +192,7 @@ impl<'a> Boot<'a> {
         let status = &mut self.deployment.lifecycle.status(self.node);
         status.is_running = !status.is_stopping;
         status.has_ever_run = true;
+        status.lives.begin(self.deployment.control.now());
     }
 
     async fn await_exits(&mut self) -> Result<(), String> {
@@ -225,7 +236,7 @@ impl<'a> Boot<'a> {
     async fn restart(&mut self, ended: &RunningProcess<'a>, exit: Exit) {
         self.machine.linux.kill(&ended.guest.child);
         await_last_lines().await;
-        self.deployment.lifecycle.status(self.node).stop_running();
+        self.note_restart(exit);
         let what = format!("restarts its process, which {exit}");
         self.deployment.control.mark(self.node.into(), what);
         program::sometimes("process-restarted");
@@ -237,6 +248,23 @@ impl<'a> Boot<'a> {
         self.serve(ended.process).await;
         self.note_start();
         self.deployment.lifecycle.announce();
+    }
+
+    fn note_restart(&self, exit: Exit) {
+        let phase = self.deployment.lifecycle.phase();
+        let status = &mut self.deployment.lifecycle.status(self.node);
+        status.stop_running();
+        status.lives.end(self.deployment.control.now());
+        status.lives.last_exit = Some(exit);
+        // During the start-up, a service may exit until those that it needs are ready.
+        if phase == Phase::StartUp {
+            return;
+        }
+        if exit == Exit::Status(0) {
+            status.lives.successes += 1;
+        } else if self.deployment.node(self.node).disk_errors == 0 {
+            status.lives.has_failed = true;
+        }
     }
 
     /// Signals all processes, and gives them time to end. The nemesis then kills the rest.

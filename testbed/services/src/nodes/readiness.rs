@@ -15,6 +15,7 @@ use super::deployment::Deployment;
 use super::lifecycle::{Health, Phase};
 use super::machine::{GuestMachine, Visibility};
 use super::probe;
+use super::uptime::UPTIME_MIN;
 use crate::template::Layout;
 use harness::report::{Ending, Violation};
 use harness::spec::{Probe, ServiceSpec};
@@ -168,8 +169,53 @@ impl Watcher {
         }
         deployment.lifecycle.until(|| deployment.lifecycle.phase() == Phase::Recovery).await;
         if !self.settles().await {
-            deployment.control.end(Ending::Violation(self.lateness(self.node, " after the faults")));
+            return deployment.control.end(Ending::Violation(self.lateness(self.node, " after the faults")));
         }
+        if deployment.recovery.stays_up {
+            self.demand_uptime().await;
+        }
+    }
+
+    /// Ends the run if the node does not come to stay up. The test's last commands may make it fail anew.
+    async fn demand_uptime(&self) {
+        let Deployment { lifecycle, control, .. } = self.deployment();
+        let stays_up = || lifecycle.stays_up(self.node, control.now());
+        loop {
+            let uptime = async {
+                while !stays_up() {
+                    sleep(PROBE_EVERY).await;
+                }
+            };
+            if timeout(self.rules().ready_within + UPTIME_MIN, uptime).await.is_err() {
+                break;
+            }
+            lifecycle.until(|| !stays_up()).await;
+        }
+        if lifecycle.damaged.borrow().contains(&self.node) {
+            lifecycle.status(self.node).lives.is_given_up = true;
+        } else {
+            control.end(self.ending_without_uptime());
+        }
+    }
+
+    fn ending_without_uptime(&self) -> Ending {
+        let Deployment { lifecycle, control, .. } = self.deployment();
+        let node = self.node;
+        let last_exit = lifecycle.status(node).lives.last_exit;
+        let Some(exit) = last_exit.filter(|_| lifecycle.status(node).complaint.is_none()) else {
+            return Ending::Violation(self.lateness(node, " after the faults"));
+        };
+        let seconds = UPTIME_MIN.as_secs();
+        // The start-up has passed the service's probes. Without any, it has only seen the process live for a moment.
+        let has_probe =
+            [&self.rules().ready, &self.rules().healthy].iter().any(|it| **it != Probe::default());
+        if has_probe || lifecycle.status(node).lives.has_done_better() {
+            let statement =
+                sentence!("{node} keeps restarting, and is never up for {seconds} s: it {exit}", node);
+            return Ending::Violation(self.complaint_about(node, statement));
+        }
+        let statement = sentence!("{node} never worked: within {seconds} s of each start, it {exit}", node);
+        control.undecided(self.complaint_about(node, statement))
     }
 
     async fn await_setup(&self, limit: Duration) {

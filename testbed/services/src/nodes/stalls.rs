@@ -21,7 +21,8 @@ const CALLS_MAX: usize = 10;
 
 pub(crate) struct StallLog {
     control: Rc<RunControl>,
-    tape: Option<StallTape>,
+    /// A rehearsal has none.
+    pub(crate) tape: Option<StallTape>,
     /// The kernel of each node's latest boot.
     kernels: RefCell<BTreeMap<NodeId, Weak<Linux>>>,
     /// The rules in force with their keys, by node and id.
@@ -73,9 +74,9 @@ impl Stalls for StallLog {
 }
 
 impl StallLog {
-    pub(super) fn new(control: &Rc<RunControl>, tape: Option<StallTape>) -> Self {
+    pub(super) fn new(control: &Rc<RunControl>) -> Self {
         Self {
-            tape,
+            tape: None,
             control: Rc::clone(control),
             kernels: RefCell::default(),
             rules: RefCell::default(),

@@ -12,8 +12,8 @@ use timeline::Timeline;
 
 use crate::nodes::certificates;
 use harness::TraceSink;
+use harness::report::Ending;
 use harness::report::limit::Unfinished;
-use harness::report::{Ending, RunWarning};
 use harness::{RunContext, RunResult, RunSpec};
 
 /// Each loop costs the seconds that it takes to notice it, and the run up to there.
@@ -25,16 +25,15 @@ pub(super) type Attempt = Result<(RunResult, Option<BusyLoop>), Unfinished>;
 pub(super) fn until_no_new_loop(
     spec: &RunSpec,
     mut context: RunContext,
-    mut attempt: impl FnMut(&RunSpec, RunContext) -> Attempt,
+    mut attempt: impl FnMut(&RunSpec, RunContext, StallTape) -> Attempt,
 ) -> Result<RunResult, Unfinished> {
     let mut spec = spec.clone();
     let trace = context.trace.take().map(|sink| Rc::new(RefCell::new(sink)));
     let mut is_bare = false;
     loop {
         let tape = if is_bare { StallTape::playing(BTreeMap::new()) } else { StallTape::default() };
-        spec.stall_tape = Some(tape.clone());
         let sink = trace.clone().map(|sink| Box::new(move |line: &str| sink.borrow_mut()(line)) as TraceSink);
-        let (mut result, new_loop) = attempt(&spec, share(&context, sink))?;
+        let (mut result, new_loop) = attempt(&spec, share(&context, sink), tape.clone())?;
         let change = if let Some(busy) = new_loop.filter(|busy| add_loop(&mut spec.busy_loops, busy)) {
             format!("lets other threads run at {}", busy.place)
         } else if !is_bare && has_seen_breakpoints(&spec, &context, &result, &tape, &mut attempt) {
@@ -42,7 +41,6 @@ pub(super) fn until_no_new_loop(
             context.functions = None;
             "has no stalls, because a program reads its own code".to_owned()
         } else {
-            result.warnings.extend(is_bare.then_some(RunWarning::SeesBreakpoints));
             certificates::add_hint(&spec, &mut result);
             return Ok(result);
         };
@@ -59,7 +57,7 @@ fn has_seen_breakpoints(
     context: &RunContext,
     result: &RunResult,
     tape: &StallTape,
-    attempt: &mut impl FnMut(&RunSpec, RunContext) -> Attempt,
+    attempt: &mut impl FnMut(&RunSpec, RunContext, StallTape) -> Attempt,
 ) -> bool {
     let is_suspect = match &result.ending {
         Ending::Violation(_) => true,
@@ -71,12 +69,10 @@ fn has_seen_breakpoints(
         return false;
     }
     let played = StallTape::playing(tape.state().stalls.clone());
-    let mut spec = spec.clone();
-    spec.stall_tape = Some(played.clone());
     let mut unwatched = RunContext::default();
     unwatched.stop_at = context.stop_at;
     // A control that is cut short proves nothing, and the finding stands.
-    let Ok((control, _)) = attempt(&spec, unwatched) else { return false };
+    let Ok((control, _)) = attempt(spec, unwatched, played.clone()) else { return false };
     let is_valid = !matches!(control.ending, Ending::Limit(_)) && !played.state().lacks_register;
     is_valid && control.report.digest != result.report.digest
 }

@@ -6,6 +6,7 @@
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
+use std::time::Duration;
 
 use contract::{NodeId, Seed, Time};
 use harness::history::records::Records;
@@ -14,6 +15,8 @@ use harness::nemesis::{Calendar, Capabilities, Nemesis, Nodes, OwnFault, OwnFaul
 use harness::report::panics::Caught;
 use harness::report::{Ending, Violation};
 use harness::shell::Shell;
+use harness::spec::ServiceSpec;
+use harness::spec::plan::{Action, Draw, Kind};
 use harness::{Phases, Recovery, Remains, RunSpec, System, SystemProfile, inject, node_taken_down};
 use program::Packet;
 use programs::ProgramCluster;
@@ -21,6 +24,7 @@ use sim::fault::Fault;
 use sim::{Event, Injected, World};
 use timeline::Sentence;
 
+use super::basis::strikes;
 use super::evidence::Evidence;
 use crate::faults::{self, ServiceFault};
 use crate::nodes::deployment::Deployment;
@@ -47,6 +51,13 @@ impl ServiceCluster {
             Some(suite) => suite.progress.get() >= progress,
             None => self.deployment.lifecycle.are_services_settled(),
         }
+    }
+
+    fn awaits_uptime(&self, now: Time) -> bool {
+        let Deployment { expander, lifecycle, recovery, .. } = &*self.deployment;
+        // A node that is down now is damaged, or the wait for the services covers it.
+        recovery.stays_up
+            && expander.nodes().any(|node| self.is_up(node) && lifecycle.awaits_uptime(node, now))
     }
 }
 
@@ -76,7 +87,12 @@ impl System for ServiceCluster {
     }
 
     fn on_faults_changed(&mut self, nemesis: &Nemesis) {
-        self.deployment.lifecycle.damaged.replace(nemesis.extent().damaged);
+        let lifecycle = &self.deployment.lifecycle;
+        lifecycle.damaged.replace(nemesis.extent().damaged);
+        let end = strikes(nemesis.faults()).map(|(fault, action)| fault.at + longest_effect(action)).max();
+        if lifecycle.faults_end.replace(end) != end {
+            self.deployment.contacts.borrow_mut().close_requests(self.world.now());
+        }
     }
 
     fn ending(&self) -> Option<Ending> {
@@ -135,8 +151,9 @@ impl Phases for ServiceCluster {
         self.deployment.lifecycle.end_load();
     }
 
-    fn needs_overtime(&self, _: Time) -> bool {
-        self.deployment.lifecycle.phase() == Phase::Recovery && !self.has_reached(Progress::Done)
+    fn needs_overtime(&self, now: Time) -> bool {
+        self.deployment.lifecycle.phase() == Phase::Recovery
+            && (!self.has_reached(Progress::Done) || self.awaits_uptime(now))
     }
 
     fn run_shell(&self) -> bool {
@@ -194,6 +211,7 @@ impl Nodes for ServiceCluster {
         capabilities.stops = Some(&*self.deployment.lifecycle);
         capabilities.stalls = Some(&self.deployment.stalls);
         capabilities.own_faults = Some(self);
+        capabilities.quiet = Some(&self.deployment.quiet);
         capabilities
     }
 }
@@ -203,6 +221,13 @@ impl SetUp for ServiceCluster {
         let mut nodes = self.deployment.expander.nodes();
         self.spec.spares_set_up && nodes.any(|node| self.is_up(node) && self.deployment.awaits_set_up(node))
     }
+}
+
+fn longest_effect(action: &Action) -> Duration {
+    let lasts = action.lasts.as_ref().map(Draw::max).unwrap_or_default();
+    // These begin their downtime only when a process has ended.
+    let waits = matches!(action.kind, Kind::Stop | Kind::RollingRestart | Kind::StallKill);
+    if waits { lasts + ServiceSpec::STOP_TIMEOUT } else { lasts }
 }
 
 fn known(fault: &OwnFault) -> &'static dyn ServiceFault {

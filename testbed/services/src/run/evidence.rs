@@ -5,12 +5,12 @@ use std::rc::Rc;
 use contract::kv::{Op, Ret};
 use contract::{Bytes, EventKind, NodeId, Outcome, Time};
 use process::Exit;
-use timeline::sentence;
 
+use super::basis::BasisReader;
 use crate::nodes::deployment::Deployment;
 use crate::nodes::lifecycle::Phase;
 use harness::history::records::Records;
-use harness::report::{Ending, FindingKind, FiredFault, ProgramExit, RunWarning, Subjects, Violation};
+use harness::report::{Basis, Ending, FindingKind, FiredFault, ProgramExit, Subjects, Violation};
 use harness::spec::ClientProtocol;
 use harness::{Review, SILENCE};
 
@@ -21,10 +21,11 @@ pub(super) struct Evidence {
     pub(super) served: Vec<NodeId>,
     /// `None` if there are no clients, or they are programs.
     pub(super) protocol: Option<ClientProtocol>,
+    pub(super) basis: BasisReader,
 }
 
 impl Review for Evidence {
-    fn ending(&self, ending: Ending, records: &Records, fired: &[FiredFault], now: Time) -> Ending {
+    fn ending(&self, ending: Ending, records: &Records, _: &[FiredFault], now: Time) -> Ending {
         let is_silent_pass = ending == Ending::Passed && !records.invoked.is_empty() && records.answered == 0;
         let lacks_liveness =
             matches!(&ending, Ending::Violation(violation) if violation.kind == FindingKind::Liveness);
@@ -38,7 +39,7 @@ impl Review for Evidence {
         match ending {
             Ending::Violation(violation) => {
                 let violation = self.explain(violation, records, now);
-                match self.blame_gaps(&violation, records, fired) {
+                match self.blame_gaps(&violation, records) {
                     Some(ending) => ending,
                     None if self.was_never_ready(&violation) => self.deployment.control.undecided(violation),
                     None => Ending::Violation(violation),
@@ -51,11 +52,8 @@ impl Review for Evidence {
         }
     }
 
-    fn warnings(&self, fired: &[FiredFault]) -> Vec<RunWarning> {
-        let commands = &self.deployment.expander.commands;
-        let has_run = commands.has_templates() || commands.test.iter().any(|test| !test.run.is_empty());
-        let has_missed_faults = has_run && fired.iter().all(|fault| fault.action.is_none());
-        if has_missed_faults { vec![RunWarning::RunWithoutFaults] } else { Vec::new() }
+    fn basis(&self, records: &Records, fired: &[FiredFault]) -> Basis {
+        self.basis.read(records, fired)
     }
 }
 
@@ -104,7 +102,7 @@ impl Evidence {
     }
 
     /// The ending of a run whose node may have stopped only because Seedbed lacks a part of Linux.
-    fn blame_gaps(&self, violation: &Violation, records: &Records, fired: &[FiredFault]) -> Option<Ending> {
+    fn blame_gaps(&self, violation: &Violation, records: &Records) -> Option<Ending> {
         if violation.kind != FindingKind::NodeStopped {
             return None;
         }
@@ -114,19 +112,17 @@ impl Evidence {
             None => records.answered > 0,
         };
         // A node that has served did without the gap, and after a fault its recovery is the likelier cause.
-        let has_served = has_answered || self.deployment.lifecycle.status(node).has_been_ready;
-        if has_served || fired.iter().any(|fault| fault.action.is_some()) {
+        if has_answered || self.deployment.lifecycle.has_fault_struck() {
             return None;
         }
-        let suspects = self.deployment.node(node).gaps.suspects(&violation.subjects.output);
-        if suspects.is_empty() {
-            return None;
+        let mut gaps = self.deployment.node(node).gaps.clone();
+        // A node that has become ready did without its earlier gaps.
+        if self.deployment.lifecycle.status(node).has_been_ready {
+            let started = self.deployment.lifecycle.load_start.get();
+            gaps = gaps.since(started).just_before(self.deployment.node(node).exit?.0);
         }
-        let suspects = suspects.join(", ");
-        let statement = sentence!("{node} may need what Seedbed does not support: {suspects}", node);
-        let account = violation.account();
-        let doubt = Violation::stating(&violation.check, statement).with_facts([account.statement]);
-        Some(self.deployment.control.undecided(doubt.with_facts(account.facts)))
+        let suspects = gaps.suspects(&violation.subjects.output);
+        (!suspects.is_empty()).then(|| self.deployment.control.blame_gaps(node, &suspects, violation))
     }
 
     fn last_exit(&self) -> Option<(NodeId, Exit)> {

@@ -1,6 +1,7 @@
 //! A run of commands, from its spec to its result.
 
 mod attempts;
+mod basis;
 mod cluster;
 mod evidence;
 mod host;
@@ -12,13 +13,14 @@ use checker::models::AnyModel;
 use contract::{FailureModel, NodeId, Time};
 pub use process::guest_cpu_time;
 use serde_json::Value;
+use sim::code::StallTape;
 
 use self::attempts::{Attempt, until_no_new_loop};
+use self::basis::BasisReader;
 use self::cluster::ServiceCluster;
 use self::evidence::Evidence;
 pub use self::host::{examine_host, missing_program, named_files};
 pub(crate) use crate::faults::kinds as fault_kinds;
-use crate::model::has_patterns;
 use crate::nodes::deployment::Deployment;
 use crate::nodes::node::{self, Console};
 pub use crate::nodes::output::check_pattern;
@@ -46,7 +48,7 @@ use programs::{ProgramCluster, States, Testbed};
 /// # Panics
 /// If the spec has no commands, or they would not pass [`check`](crate::check).
 pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Result<RunResult, Unfinished> {
-    until_no_new_loop(spec, context, |spec, context| supervise(spec, None, context, exceeded))
+    until_no_new_loop(spec, context, |spec, context, tape| supervise(spec, None, context, tape, exceeded))
 }
 
 /// Like [`run`], for a setup that has named a [command](Testbed::command). The setup has the clients and the properties.
@@ -61,13 +63,16 @@ pub fn run_with_setup(
 ) -> Result<RunResult, Unfinished> {
     let mut spec = spec.clone();
     spec.system.commands = Some(Box::new(command));
-    until_no_new_loop(&spec, context, |spec, context| supervise(spec, Some(setup), context, exceeded))
+    until_no_new_loop(&spec, context, |spec, context, tape| {
+        supervise(spec, Some(setup), context, tape, exceeded)
+    })
 }
 
 fn supervise(
     spec: &RunSpec,
     own_setup: Option<&dyn Fn(&mut Testbed)>,
     context: RunContext,
+    tape: StallTape,
     exceeded: &mut Ask<'_>,
 ) -> Attempt {
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
@@ -87,16 +92,24 @@ fn supervise(
     deployment.traps = Rc::clone(&harness.traps);
     deployment.rehearsals = RefCell::new(rehearsals);
     deployment.functions = functions;
+    deployment.stalls.tape = Some(tape);
     let deployment = Rc::new(deployment);
 
     let client = (own_setup.is_none() && spec.world.clients > 0).then_some(&commands.client);
     let protocol = client.map(|client| protocol::open(&deployment, spec, client));
+    let suite = commands.test.as_ref().map(|test| Rc::new(Suite::new(&deployment, spec, test, &records)));
+    let basis = BasisReader {
+        spec: Rc::clone(&harness.spec),
+        deployment: Rc::clone(&deployment),
+        suite: suite.clone(),
+        has_setup: own_setup.is_some(),
+    };
     let evidence = Evidence {
         deployment: Rc::clone(&deployment),
         served: spec.served_nodes(),
         protocol: client.map(|client| client.speaks),
+        basis,
     };
-    let suite = commands.test.as_ref().map(|test| Rc::new(Suite::new(&deployment, spec, test, &records)));
     let node_program = Rc::new(NodeProgram {
         deployment: Rc::clone(&deployment),
         suite: suite.clone(),
@@ -150,10 +163,7 @@ fn supervise(
     guests.stalls = deployment.stalls.stalls(result.report.simulated);
     guests.busy_loops.clone_from(&spec.busy_loops);
     match result.ending {
-        Ending::Passed => {
-            let has_clients = own_setup.is_some() || protocol.is_some();
-            result.warnings.extend(warnings_of_pass(spec, &deployment, &guests, has_clients));
-        }
+        Ending::Passed if has_missed_stalls(spec, &guests) => _ = result.warnings.insert(RunWarning::NoStall),
         Ending::Limit(unfinished) => guests.unfinished = Some(unfinished),
         _ => {}
     }
@@ -166,25 +176,9 @@ fn supervise(
     Ok((result, new_loop))
 }
 
-fn warnings_of_pass(
-    spec: &RunSpec,
-    deployment: &Deployment,
-    guests: &GuestReport,
-    has_clients: bool,
-) -> Vec<RunWarning> {
-    let Deployment { expander, lifecycle, assertions, .. } = deployment;
-    let exited = lifecycle.exited_containers().map(|node| expander.names.of(node));
-    let mut warnings = Vec::from_iter(exited.map(RunWarning::ExitedContainer));
+fn has_missed_stalls(spec: &RunSpec, guests: &GuestReport) -> bool {
     let was_to_stall = spec.faults().any(|fault| fault.action.kind.stalls_threads() && !is_of_swarm(fault));
-    if was_to_stall && guests.stalls.is_empty() {
-        warnings.push(RunWarning::NoStall);
-    }
-    let CommandSpec { test, output, .. } = &expander.commands;
-    let watches_output = has_patterns(output) || output.converges;
-    if !has_clients && test.is_none() && !watches_output && !assertions.are_evaluated() {
-        warnings.push(RunWarning::NoChecks);
-    }
-    warnings
+    was_to_stall && guests.stalls.is_empty()
 }
 
 /// The program of every node: it runs a service, or the test.

@@ -6,8 +6,10 @@
 //! | load | `run`, or the drivers of a [folder] |
 //! | recovery, once the services are healthy again | `finally` |
 //!
-//! `step.rs` runs one command and judges its exit. `history.rs` records the operations that commands print.
+//! `step.rs` runs one command and judges its exit. `commands.rs` records which have finished.
+//! `history.rs` records the operations that commands print.
 
+mod commands;
 pub(crate) mod folder;
 mod history;
 mod step;
@@ -15,13 +17,16 @@ mod templates;
 
 use std::cell::{Cell, OnceCell};
 use std::rc::Rc;
+use std::time::Duration;
 
+use contract::Time;
 use futures::FutureExt;
 use futures::future::{Either, LocalBoxFuture, join_all, select};
 use program::Node;
 use program::time::{sleep, timeout};
 use rand::Rng;
 
+use self::commands::CommandLog;
 use self::folder::{Folder, Role};
 use self::history::PrintedHistory;
 use self::step::Step;
@@ -30,11 +35,19 @@ use crate::nodes::lifecycle::Phase;
 use crate::nodes::machine::GuestMachine;
 use crate::nodes::node;
 use harness::history::records::SharedRecords;
-use harness::report::Ending;
+use harness::report::{BasisFact, Ending};
 use harness::spec::{RunSpec, TestSpec};
 
 /// The share of runs in which the drivers may finish, if a folder has commands for both kinds of ends.
 const PATIENT_ENDS: f64 = 0.75;
+
+/// One seed in so many waits for a `run` that would else be killed. That tells a slow check from an endless load.
+const PATIENT_SEEDS: u64 = 16;
+/// The first such seed. A single run has the seed 0, and should stay short.
+const FIRST_PATIENT_SEED: u64 = 3;
+/// The most events that the wait for a possibly endless `run` may take.
+const WAIT_EVENTS_MAX: u64 = 500_000;
+const WAIT_STEP: Duration = Duration::from_millis(100);
 
 /// How far the test has come.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,7 +69,24 @@ pub(crate) struct Suite {
     has_clients: bool,
     /// Clients and a quiet tail need the whole budget.
     may_end_load: bool,
+    /// The planned length of the load.
+    load_length: Duration,
+    is_patient_seed: bool,
+    /// See [`RunSpec::events`].
+    events_max: u64,
     pub(crate) progress: Cell<Progress>,
+    pub(crate) commands: CommandLog,
+}
+
+/// The wait for the commands that outlast the load.
+#[derive(Clone, Copy)]
+enum Patience {
+    /// They are killed at once.
+    None,
+    /// They may be endless. They get at most this time.
+    Brief(Duration),
+    /// They must end within `test.timeout`.
+    Whole,
 }
 
 /// The test during one boot of its machine.
@@ -80,7 +110,11 @@ impl Suite {
             history: spec.history.as_ref().map(|_| PrintedHistory::new(records)),
             has_clients,
             may_end_load: !has_clients && run.checks.liveness.is_none() && run.expectations.is_empty(),
+            load_length: run.until.since(Time::ZERO),
+            is_patient_seed: run.seed.0 % PATIENT_SEEDS == FIRST_PATIENT_SEED,
+            events_max: run.events,
             progress: Cell::new(Progress::Waiting),
+            commands: CommandLog::default(),
         }
     }
 
@@ -140,16 +174,45 @@ impl Suite {
         sleep(self.spec.pause.mul_f64(Node::current().rng().random_range(0.5..1.5))).await;
     }
 
-    /// Whether the commands that outlast the load may finish. Otherwise they are killed.
-    fn is_patient(&self) -> bool {
+    fn patience(&self) -> Patience {
         if self.has_folder() {
             let has = |role| self.folder().steps(role).next().is_some();
-            return !has(Role::Eventually)
+            let is_patient = !has(Role::Eventually)
                 || has(Role::Finally) && Node::current().rng().random_bool(PATIENT_ENDS);
+            return if is_patient { Patience::Whole } else { Patience::None };
         }
-        // Their exits are then the only verdict.
-        let is_judged = !self.spec.finally.is_empty() || self.history.is_some() || self.has_clients;
-        !is_judged && !self.deployment.assertions.are_evaluated()
+        if self.history.is_some() || self.has_clients {
+            return Patience::None;
+        }
+        let assertions = &self.deployment.assertions;
+        let has_finally = !self.spec.finally.is_empty();
+        if !self.spec.awaits_run {
+            return if has_finally || assertions.are_evaluated() { Patience::None } else { Patience::Whole };
+        }
+        if !has_finally && !assertions.have_checked() {
+            // Their exits are the only verdict.
+            return Patience::Whole;
+        }
+        match (self.is_patient_seed, has_finally) {
+            (true, _) => Patience::Brief(self.spec.timeout),
+            (false, true) => Patience::None,
+            (false, false) => Patience::Brief(self.load_length.min(self.spec.timeout)),
+        }
+    }
+
+    /// Waits for this time, unless the run gets too busy. The wait must not use up its budget of events.
+    async fn wait_briefly(&self, time: Duration) {
+        let control = &self.deployment.control;
+        let end = control.now() + time;
+        let events_max = (control.events() + WAIT_EVENTS_MAX).min(self.events_max / 2);
+        while control.now() < end && control.events() < events_max {
+            sleep(WAIT_STEP).await;
+        }
+    }
+
+    /// Whether the test has more than its first commands.
+    fn has_later_commands(&self) -> bool {
+        self.has_folder() || !self.spec.run.is_empty() || !self.spec.finally.is_empty()
     }
 }
 
@@ -162,16 +225,20 @@ impl Session<'_> {
         {
             self.run_in_time(&step).await;
         }
+        // Before any fault, these only prepare the later checks.
+        if suite.has_later_commands() {
+            suite.commands.forget_successes();
+        }
         self.machine.linux.sync_disk().await.map_err(|error| format!("its disk failed: {error}"))
     }
 
     /// Returns whether all commands of the load have ended by themselves.
     async fn load(&self) -> bool {
-        let Suite { deployment, spec, .. } = &**self.suite;
+        let deployment = &self.suite.deployment;
         let workers = self.workers();
         let is_idle = workers.is_empty();
         let recovery = deployment.lifecycle.until(|| !self.suite.is_loading()).boxed_local();
-        let unfinished = match select(join_all(workers), recovery).await {
+        let mut unfinished = match select(join_all(workers), recovery).await {
             Either::Left(_) => {
                 if self.suite.may_end_load && !is_idle {
                     self.suite.reach(Progress::Exhausted);
@@ -180,17 +247,37 @@ impl Session<'_> {
             }
             Either::Right(((), unfinished)) => unfinished,
         };
-        if !self.suite.is_patient() {
-            return false;
-        }
-        let is_complete = timeout(spec.timeout, unfinished).await.is_ok();
-        if !is_complete && !self.suite.has_folder() && !deployment.assertions.are_evaluated() {
-            let seconds = spec.timeout.as_secs_f64();
-            deployment.control.end(Ending::Undecided(format!(
-                "`test.run` had not ended {seconds} s after the faults, and nothing else checks the run; add `test.finally`"
-            )));
+        let patience = self.suite.patience();
+        let is_complete = match patience {
+            Patience::None => false,
+            Patience::Brief(time) => {
+                let wait = self.suite.wait_briefly(time).boxed_local();
+                matches!(select(&mut unfinished, wait).await, Either::Left(_))
+            }
+            Patience::Whole => timeout(self.suite.spec.timeout, &mut unfinished).await.is_ok(),
+        };
+        if !is_complete {
+            self.note_unfinished(patience);
         }
         is_complete
+    }
+
+    /// Records the commands that are about to be killed.
+    fn note_unfinished(&self, patience: Patience) {
+        let Suite { spec, commands, .. } = &**self.suite;
+        let is_hung = matches!(patience, Patience::Whole);
+        // All commands of `run` are one check. One that repeats is meant to be stopped in the middle.
+        let may_be_cut = self.suite.has_folder() || spec.repeats && !is_hung;
+        if !may_be_cut {
+            commands.forget_successes();
+        }
+        for name in commands.running() {
+            if is_hung {
+                commands.note(BasisFact::Hung(name), None);
+            } else if !self.suite.has_folder() && !commands.has_finished(&name) {
+                commands.note(BasisFact::Stopped(name), None);
+            }
+        }
     }
 
     /// The tasks of the load. Dropping one kills its process.

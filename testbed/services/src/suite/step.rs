@@ -3,7 +3,7 @@
 use std::future::pending;
 use std::rc::Rc;
 
-use contract::NodeId;
+use contract::{NodeId, Time};
 use futures::FutureExt;
 use process::{Command, Exit};
 use program::spawn;
@@ -11,10 +11,11 @@ use program::time::timeout;
 use timeline::{Sentence, sentence};
 
 use super::Session;
+use super::commands::CommandLog;
 use super::history::HistoryWriter;
 use crate::nodes::lifecycle::Phase;
 use crate::nodes::machine::{ANSWER_BYTES_MAX, GuestMachine, GuestProcess};
-use harness::report::{Ending, PropertyKind, Violation};
+use harness::report::{BasisFact, Ending, PropertyKind, Violation};
 use harness::text::shown;
 
 /// The most words of an error that a signature keeps.
@@ -24,6 +25,8 @@ const SIGNATURE_WORDS_MAX: usize = 5;
 pub(super) struct Step {
     /// Its name in signatures: its key, or its file's name.
     name: String,
+    /// Its name in the [`CommandLog`].
+    check: String,
     /// Its name in messages.
     text: String,
     command: Command,
@@ -34,11 +37,11 @@ pub(super) struct Step {
 impl Step {
     pub(super) fn of_key(key: &str, text: &str, command: Command, node: NodeId) -> Self {
         let text = shown(&Vec::from_iter(text.split_whitespace()).join(" "));
-        Self { name: key.to_owned(), text, command, node }
+        Self { name: key.to_owned(), check: format!("test.{key}"), text, command, node }
     }
 
     pub(super) fn of_file(name: &str, command: Command, node: NodeId) -> Self {
-        Self { name: shown(name), text: shown(name), command, node }
+        Self { name: shown(name), check: shown(name), text: shown(name), command, node }
     }
 
     pub(super) fn as_copy(&self, number: u16) -> Self {
@@ -56,15 +59,29 @@ impl Step {
 /// A command that runs. Dropping it before its exit kills it. The children of one that has exited stay.
 struct RunningStep<'a> {
     machine: &'a GuestMachine,
+    commands: &'a CommandLog,
+    step: &'a Step,
     process: Rc<GuestProcess>,
+    started: Time,
+    is_of_load: bool,
     has_exited: bool,
 }
 
 impl Drop for RunningStep<'_> {
     fn drop(&mut self) {
-        if !self.has_exited {
-            self.machine.linux.kill(&self.process.child);
+        let name = &self.step.check;
+        self.commands.end(name);
+        if let Some(line) = self.process.complaints.borrow().clearest(self.is_of_load) {
+            self.commands.note(BasisFact::Complained(name.clone()), Some(line.clone()));
         }
+        if self.has_exited {
+            return;
+        }
+        let linux = &self.machine.linux;
+        if let Some(path) = linux.unwritten_files(&self.process.child).first() {
+            self.commands.note(BasisFact::Unflushed(name.clone()), Some(shown(&path.to_string_lossy())));
+        }
+        linux.kill(&self.process.child);
     }
 }
 
@@ -100,7 +117,7 @@ impl Session<'_> {
         running.has_exited = true;
         // Only a machine that is not spared has such errors, and a command may give up on them.
         if exit == Exit::Status(0) || disk_errors() == before {
-            self.judge(step, &running.process, exit).await;
+            self.judge(&running, exit).await;
         }
     }
 
@@ -109,7 +126,7 @@ impl Session<'_> {
         let limit = self.suite.spec.timeout;
         if let Ok(exit) = timeout(limit, running.process.finish()).await {
             running.has_exited = true;
-            return self.judge(step, &running.process, exit).await;
+            return self.judge(&running, exit).await;
         }
         let message = format!("`{}` did not end within `test.timeout`, {} s", step.text, limit.as_secs_f64());
         let violation = self.violation(step, &running.process, message.into(), Some("timeout"));
@@ -123,13 +140,15 @@ impl Session<'_> {
         pending().await
     }
 
-    async fn start(&self, step: &Step, worker: usize) -> RunningStep<'_> {
+    async fn start<'a>(&'a self, step: &'a Step, worker: usize) -> RunningStep<'a> {
         let deployment = Rc::clone(&self.suite.deployment);
         deployment.control.mark(step.node.into(), format!("runs `{}`", step.text));
         let mut command = step.command.clone();
         // The times of a history are those of its lines, so these must not wait in a buffer.
         command.has_terminal = true;
+        let started = deployment.control.now();
         let process = self.machine.launch(&command).await;
+        process.is_of_test.set(true);
         let mut writer = self.suite.history.as_ref().map(|history| HistoryWriter::new(history, worker));
         let reader = Rc::clone(&process);
         drop(spawn(async move {
@@ -148,14 +167,26 @@ impl Session<'_> {
                 writer.close(deployment.control.now());
             }
         }));
-        RunningStep { machine: &self.machine, process, has_exited: false }
+        let is_of_load = self.suite.is_loading();
+        let commands = &self.suite.commands;
+        commands.begin(&step.check);
+        RunningStep {
+            machine: &self.machine,
+            commands,
+            step,
+            process,
+            started,
+            is_of_load,
+            has_exited: false,
+        }
     }
 
-    async fn judge(&self, step: &Step, process: &GuestProcess, exit: Exit) {
+    async fn judge(&self, running: &RunningStep<'_>, exit: Exit) {
+        let RunningStep { step, process, .. } = running;
         let deployment = &self.suite.deployment;
-        deployment.assertions.evaluate(&step.property(), PropertyKind::Always, exit == Exit::Status(0));
         if exit == Exit::Status(0) {
-            return;
+            deployment.assertions.evaluate(&step.property(), PropertyKind::Always, true);
+            return running.commands.note_success(&step.check);
         }
         let error = process.excerpt.borrow().errors().find_map(|line| Some((line.to_owned(), gist(line)?)));
         let mut message = sentence!("`{command}` {exit}", command = step.text.as_str());
@@ -163,8 +194,56 @@ impl Session<'_> {
             message.push(sentence!(": {line}", line = Sentence::quote(line)));
         }
         let violation = self.violation(step, process, message, error.as_ref().map(|(_, gist)| gist.as_str()));
-        deployment.control.fail(step.node.into(), violation);
+        match self.culpable_gaps(running, error.as_ref().map(|(line, _)| line.as_str()), &violation) {
+            Some((node, gaps)) => {
+                deployment.control.end(deployment.control.blame_gaps(node, &gaps, &violation))
+            }
+            None => {
+                deployment.assertions.evaluate(&step.property(), PropertyKind::Always, false);
+                deployment.control.fail(step.node.into(), self.with_gaps(running, violation));
+            }
+        }
         pending().await
+    }
+
+    /// The gaps of Seedbed that have probably failed a command with this error, and their node.
+    fn culpable_gaps(
+        &self,
+        running: &RunningStep<'_>,
+        error: Option<&str>,
+        violation: &Violation,
+    ) -> Option<(NodeId, Vec<String>)> {
+        let deployment = &self.suite.deployment;
+        let own = running.step.node;
+        let gaps_of = |node| deployment.node(node).gaps.since(running.started);
+        if let Some(gap) = error.and_then(|line| gaps_of(own).reported_in(line)) {
+            return Some((own, vec![gap]));
+        }
+        // The weaker signs below must not hide the effect of a fault.
+        if deployment.lifecycle.has_fault_struck() {
+            return None;
+        }
+        let now = deployment.control.now();
+        let suspects = gaps_of(own).just_before(now).suspects(&violation.subjects.output);
+        if !suspects.is_empty() {
+            return Some((own, suspects));
+        }
+        // A server may fail a request for a gap, and go on.
+        deployment.expander.nodes().filter(|node| *node != own).find_map(|node| {
+            let line = deployment.output.last_line(node.into())?;
+            Some((node, vec![gaps_of(node).just_before(now).reported_in(&line)?]))
+        })
+    }
+
+    /// Adds the gaps that a command has met to its violation, because one of them may still be the cause.
+    fn with_gaps(&self, running: &RunningStep<'_>, mut violation: Violation) -> Violation {
+        let gaps = self.suite.deployment.node(running.step.node).gaps.since(running.started);
+        let suspects = gaps.suspects(&violation.subjects.output);
+        if !suspects.is_empty() {
+            violation
+                .add(format!("the command asked for what Seedbed does not support: {}", suspects.join(", ")));
+        }
+        violation
     }
 
     fn violation(

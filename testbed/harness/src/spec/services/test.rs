@@ -44,6 +44,9 @@ pub struct TestSpec {
     /// The only template of the services that runs. Without it, each run draws one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub template: Option<String>,
+    /// Whether a `run` may get time to end even if something else checks the run.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_run: bool,
 }
 
 impl TestSpec {

@@ -1,0 +1,293 @@
+//! Reads the facts of a finished run on which a pass would rest. [`Basis`](harness::report::Basis) judges them.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::rc::Rc;
+
+use contract::{NodeId, Time};
+use harness::RunSpec;
+use harness::history::records::Records;
+use harness::report::{Basis, BasisFact, FiredFault};
+use harness::spec::ExitPolicy;
+use harness::spec::plan::{Action, Kind, Limits, Target, Targets, is_of_swarm, origin};
+use harness::text::shown;
+use program::ip_of;
+
+use crate::model::{Service, has_patterns};
+use crate::nodes::contacts::ServerContacts;
+use crate::nodes::deployment::Deployment;
+use crate::nodes::excerpt::looks_like_error;
+use crate::suite::Suite;
+
+/// So many errors, or calls without an answer, are no accident.
+const FAILURES_MIN: u64 = 3;
+
+#[derive(Clone)]
+pub(super) struct BasisReader {
+    pub(super) spec: Rc<RunSpec>,
+    pub(super) deployment: Rc<Deployment>,
+    pub(super) suite: Option<Rc<Suite>>,
+    /// Whether a Rust test's own setup checks the run.
+    pub(super) has_setup: bool,
+}
+
+impl BasisReader {
+    pub(super) fn read(&self, records: &Records, fired: &[FiredFault]) -> Basis {
+        let Deployment { contacts, control, expander, .. } = &*self.deployment;
+        contacts.borrow_mut().close_requests(control.now());
+        let mut basis = Basis::of_run();
+        if let Some(suite) = &self.suite {
+            basis.note(BasisFact::Test);
+            suite.commands.add_to(&mut basis);
+        }
+        basis.extend(self.of_checks(records));
+        basis.extend(self.of_services());
+        for node in expander.nodes() {
+            self.add_processes(node, &mut basis);
+            self.add_answers(node, &mut basis);
+        }
+        basis.extend(self.of_faults(fired));
+        basis.extend(self.of_connections(fired));
+        basis
+    }
+
+    fn has_clients(&self) -> bool {
+        self.spec.world.clients > 0
+    }
+
+    fn of_checks(&self, records: &Records) -> Vec<BasisFact> {
+        let mut facts = Vec::new();
+        let (failures, last) = records.last_failed_writes();
+        if failures >= FAILURES_MIN && self.deployment.lifecycle.is_calm(last) {
+            facts.push(BasisFact::WritesFailed);
+        }
+        if records.answered > 0 || self.has_clients() && !self.has_setup {
+            facts.push(BasisFact::History);
+        }
+        if self.deployment.assertions.have_checked() || self.has_setup {
+            facts.push(BasisFact::Assertions);
+        }
+        let output = &self.deployment.expander.commands.output;
+        if has_patterns(output) || output.converges {
+            facts.push(BasisFact::Output);
+        }
+        facts
+    }
+
+    /// Without a start-up there is no recovery either, and only the clients tell whether a node works.
+    fn of_services(&self) -> Vec<BasisFact> {
+        let Deployment { expander, lifecycle, contacts, .. } = &*self.deployment;
+        if lifecycle.recovery_start.get().is_none() {
+            return Vec::new();
+        }
+        let mut services = BTreeMap::<&String, Vec<NodeId>>::new();
+        for node in expander.nodes().filter(|node| expander.commands.test_on(*node).is_none()) {
+            services.entry(&expander.service(node).name).or_default().push(node);
+        }
+        let mut facts = Vec::new();
+        for (name, mut nodes) in services {
+            let service = expander.service(nodes[0]);
+            let is_server = nodes.iter().any(|node| !self.deployment.node(*node).listening.is_empty());
+            // The commands of a template run on the service's own machine.
+            let is_used = service.rules.has_templates
+                || nodes.iter().any(|node| contacts.borrow().of_server(*node).has_answered_others);
+            // A job may listen while it works.
+            let is_done = nodes.iter().all(|node| lifecycle.status(*node).has_completed);
+            if is_server && !is_done {
+                facts.push(BasisFact::Listened(name.clone()));
+                facts.extend(is_used.then(|| BasisFact::Used(name.clone())));
+            }
+            nodes.retain(|node| !self.is_written_off(*node));
+            if is_done {
+                facts.push(BasisFact::Completed(name.clone()));
+            } else if !nodes.is_empty() {
+                facts.push(if is_server {
+                    self.end_of_server(service, &nodes)
+                } else {
+                    BasisFact::Up(name.clone())
+                });
+            }
+        }
+        facts
+    }
+
+    /// One replica's answer suffices, because a test may know only the service's name.
+    fn end_of_server(&self, service: &Service, nodes: &[NodeId]) -> BasisFact {
+        let Deployment { lifecycle, contacts, .. } = &*self.deployment;
+        let name = service.name.clone();
+        let replicas = Vec::from_iter(nodes.iter().map(|node| contacts.borrow().of_server(*node)));
+        let healed = Some(lifecycle.healed_at());
+        // A probe's command may use a Unix socket, whose answers are not recorded.
+        let has_command = service.rules.ready.command.is_some() || service.rules.healthy.command.is_some();
+        let is_flawed =
+            |replica: &ServerContacts| self.is_silent(replica) || self.lasting_error(replica).is_some();
+        if replicas.iter().all(is_flawed) {
+            BasisFact::Up(name)
+        } else if has_command || replicas.iter().any(|replica| replica.last_answer >= healed) {
+            BasisFact::Answered(name)
+        } else if lifecycle.has_fault_struck() {
+            BasisFact::Uncalled(name)
+        } else {
+            BasisFact::Up(name)
+        }
+    }
+
+    /// Whether a server has left calls unanswered that no fault explains.
+    fn is_silent(&self, server: &ServerContacts) -> bool {
+        let lifecycle = &self.deployment.lifecycle;
+        let healed = Some(lifecycle.healed_at());
+        let is_called_at_end =
+            lifecycle.recovery_start.get().is_some_and(|start| server.last_call > Some(start));
+        // The end of the load may have cut a single call short.
+        let is_often_called = server.last_call >= healed && server.calls_since_answer >= FAILURES_MIN;
+        is_often_called
+            || is_called_at_end && server.last_answer < healed
+            || server.dropped_requests >= FAILURES_MIN
+    }
+
+    /// An error of a server that no fault explains.
+    fn lasting_error<'a>(&self, server: &'a ServerContacts) -> Option<&'a String> {
+        let (error, at) = server.last_error.as_ref()?;
+        let recovery_start = self.deployment.lifecycle.recovery_start.get();
+        let is_last_word = !server.has_succeeded_since && recovery_start.is_some_and(|start| *at > start);
+        (server.calm_errors >= FAILURES_MIN || is_last_word || !server.has_succeeded).then_some(error)
+    }
+
+    fn add_answers(&self, node: NodeId, basis: &mut Basis) {
+        let Deployment { contacts, expander, lifecycle, .. } = &*self.deployment;
+        if self.is_written_off(node) || expander.commands.test_on(node).is_some() {
+            return;
+        }
+        let name = expander.names.of(node);
+        let server = contacts.borrow().of_server(node);
+        if let Some(error) = self.lasting_error(&server) {
+            basis.note_with(BasisFact::AnsweredErrors(name.clone()), shown(error));
+        }
+        // Only a recovery waits for a server to listen again.
+        let is_awaited = lifecycle.recovery_start.get().is_some() && !lifecycle.status(node).has_completed;
+        if is_awaited && lifecycle.status(node).lives.has_stopped_listening() {
+            basis.note(BasisFact::NotListening(name));
+        } else if self.is_silent(&server) {
+            basis.note(BasisFact::Unanswered(name));
+        }
+    }
+
+    /// Whether a node does not work, and need not.
+    fn is_written_off(&self, node: NodeId) -> bool {
+        let Deployment { lifecycle, control, .. } = &*self.deployment;
+        let works = match lifecycle.recovery_start.get() {
+            Some(_) => lifecycle.stays_up(node, control.now()),
+            None => lifecycle.status(node).is_running,
+        };
+        !works && lifecycle.damaged.borrow().contains(&node)
+    }
+
+    fn add_processes(&self, node: NodeId, basis: &mut Basis) {
+        let Deployment { expander, lifecycle, .. } = &*self.deployment;
+        let name = || expander.names.of(node);
+        if self.is_written_off(node) {
+            // Within the fault limit, Seedbed itself keeps a damaged minority down.
+            basis.extend((self.spec.limits == Limits::Any).then(|| BasisFact::Excused(name())));
+            return;
+        }
+        basis.extend(self.has_quit(node).then(|| BasisFact::Exited(name())));
+        let lives = &lifecycle.status(node).lives;
+        basis.extend(lives.is_cycling().then(|| BasisFact::Cycling(name())));
+        // The failure of the main process covers its last words and its children.
+        if lives.has_failed {
+            return basis.note(BasisFact::Restarted(name()));
+        }
+        let state = self.deployment.node(node);
+        if let Some(line) = &state.death {
+            basis.note_with(BasisFact::PrintedFailure(name()), line.clone());
+        }
+        if let Some(how) = state.child_failures.example() {
+            basis.note_with(BasisFact::ChildFailed(name()), how);
+        }
+    }
+
+    /// Whether a node has exited with status 0, although it seems meant to stay up.
+    fn has_quit(&self, node: NodeId) -> bool {
+        let Deployment { expander, lifecycle, output, .. } = &*self.deployment;
+        let rules = &expander.service(node).rules;
+        let status = lifecycle.status(node);
+        let is_suspect = rules.container.is_some()
+            || rules.on_exit == ExitPolicy::RestartOnFailure
+            || status.lives.has_ever_listened
+            || output.last_line(node.into()).is_some_and(|line| looks_like_error(&line));
+        status.has_completed && !rules.is_job() && is_suspect
+    }
+
+    fn of_faults(&self, fired: &[FiredFault]) -> Vec<BasisFact> {
+        let listed =
+            Vec::from_iter(self.spec.faults().filter(|it| !is_of_swarm(it)).map(|it| origin(&it.name)));
+        let mut facts = Vec::new();
+        if self.deployment.stalls.tape.as_ref().is_some_and(|tape| tape.state().is_playing) {
+            facts.push(BasisFact::WithoutBreakpoints);
+        }
+        for (fault, action) in strikes(fired) {
+            let name = Some(origin(&fault.name)).filter(|name| listed.contains(name)).map(str::to_owned);
+            facts.push(BasisFact::FaultStruck);
+            facts.extend(name.clone().map(BasisFact::ListedFaultStruck));
+            if self.reaches(action, fault.at) {
+                facts.push(BasisFact::FaultReached);
+                facts.extend(name.map(BasisFact::ListedFaultReached));
+            }
+        }
+        facts
+    }
+
+    /// Whether a fault that struck at this time may have affected a program.
+    fn reaches(&self, action: &Action, at: Time) -> bool {
+        if action.kind.is_of_network() {
+            // Seedbed's own clients have no sockets of Linux, so their messages are not recorded.
+            let contacts = self.deployment.contacts.borrow();
+            return self.has_clients() || contacts.links_since(at).any(|link| covers(&action.aim, link));
+        }
+        let uses_disk =
+            |node| self.deployment.control.has_files(node) || self.deployment.node(node).syncs > 0;
+        !action.kind.troubles_disk() || nodes_of(action).any(uses_disk)
+    }
+
+    fn of_connections(&self, fired: &[FiredFault]) -> Vec<BasisFact> {
+        let commands = &self.deployment.expander.commands;
+        let contacts = self.deployment.contacts.borrow();
+        let Some(test) = &commands.test else { return Vec::new() };
+        let has_left = contacts.links_since(Time::ZERO).any(|link| link.contains(&ip_of(test.node.into())));
+        let is_struck = strikes(fired).any(|(_, action)| {
+            !action.kind.is_of_network() && nodes_of(action).any(|node| node == test.node)
+        });
+        // Clients, templates and shared files reach the services without a connection of the test.
+        let has_other_way = self.has_clients()
+            || commands.has_templates()
+            || test.container.is_some() && !commands.shared_volumes().is_empty();
+        let connected = contacts.has_connected(test.node).then_some(BasisFact::TestConnected);
+        let exposed = (has_left || is_struck || has_other_way).then_some(BasisFact::TestExposed);
+        connected.into_iter().chain(exposed).collect()
+    }
+}
+
+/// The faults that had an effect. A hunt's branch has an action too.
+pub(super) fn strikes(fired: &[FiredFault]) -> impl Iterator<Item = (&FiredFault, &Action)> {
+    let actions = fired.iter().filter_map(|fault| Some((fault, fault.action.as_ref()?)));
+    actions.filter(|(_, action)| action.kind != Kind::Branch)
+}
+
+fn nodes_of(action: &Action) -> impl Iterator<Item = NodeId> {
+    action.aim.targets().into_iter().filter_map(Target::node)
+}
+
+/// Whether a fault of the network with these targets may strike a link.
+fn covers(aim: &Targets, link: [IpAddr; 2]) -> bool {
+    // A target that is no single node stands for all.
+    let has = |targets: &[Target], end: IpAddr| {
+        targets.iter().any(|target| target.node().is_none_or(|node| ip_of(node.into()) == end))
+    };
+    match aim {
+        Targets::Nodes(targets) | Targets::Shape(_, targets) => link.iter().any(|end| has(targets, *end)),
+        Targets::Groups(groups) => {
+            let [one, other] = link.map(|end| groups.iter().position(|group| has(group, end)));
+            one.zip(other).is_some_and(|(one, other)| one != other)
+        }
+    }
+}
