@@ -4,6 +4,7 @@
 //! are in `exit.rs`, and every error that a user can cause is in `problem.rs`.
 
 mod args;
+mod basis;
 mod changes;
 mod commands;
 mod examples;
@@ -13,7 +14,6 @@ mod float_bits;
 mod guests;
 mod help;
 mod interrupt;
-mod job_log;
 mod junit;
 mod labs;
 mod language;

@@ -9,8 +9,8 @@ use std::rc::Rc;
 
 use testbed::TraceSink;
 use testbed::bundle::claim_output;
+use testbed::job_log;
 
-use crate::job_log;
 use crate::problem::Problem;
 
 /// A line of a trace as it is written. A guest's names may hold any character.

@@ -10,6 +10,7 @@ use testbed::timeline::NodeNames;
 use testbed::timeline::sentence::rounded_time;
 use testbed::{Bug, NodeId, Report, RunResult, Verdict};
 
+use crate::basis;
 use crate::properties;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{bytes, count, counted, one_line, short, span, table};
@@ -204,6 +205,9 @@ pub(crate) fn report(
         line("nodes", places(spec));
     }
     line("verdict", verdict(&report.verdict, out, term));
+    for (label, words) in basis::rows(&run.basis) {
+        line(label, one_line(&words));
+    }
     let simulated = Duration::from_nanos(report.simulated.0);
     line(
         "simulated",

@@ -5,7 +5,8 @@ use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::sync::OnceLock;
 
-use crate::job_log;
+use testbed::job_log;
+
 use crate::text::sanitize;
 use crate::wrap::{self, LineFolder};
 

@@ -97,6 +97,41 @@ fn silent_node_is_a_warning_unless_all_must_serve() {
 }
 
 #[test]
+fn client_waits_for_the_first_acknowledgement_of_another() {
+    let Some(dir) = memory("late-acknowledgement") else { return };
+    // Both first writes outlast the load. n1 refuses its one, and n2 acknowledges its one a second later.
+    let wait = "    time.sleep((2 if sys.argv[1] == 'put' else 3) * (op['f'] == 'put'))\n    outcome =";
+    dir.write("memory.py", MEMORY.replace("import json", "import time, json").replace("    outcome =", wait));
+    dir.write("m.toml", format!("{SCENARIO}node.n2.command = '/usr/bin/python3 -S memory.py nothing'"));
+    let flags = "--set cluster.nodes=2 --set cluster.clients=2 --set cluster.options.refuses=put \
+                 --set workload.keys=100000 --set workload.timeout='5s' --set check.history=read-your-writes";
+    dir.line(&format!("run m.toml {flags}")).exits(0);
+}
+
+#[test]
+fn node_that_answers_no_final_read_gets_a_warning() {
+    let Some(dir) = memory("unread-node") else { return };
+    let tired = MEMORY
+        .replace("import json", "import time, json")
+        .replace("    outcome =", "    time.sleep(99 * (time.monotonic() > start + 1))\n    outcome =");
+    dir.write("tired.py", tired.replace("pairs = {}", "pairs, start = {}, time.monotonic()"));
+    dir.write("m.toml", format!("{SCENARIO}node.n2.command = '/usr/bin/python3 -S tired.py nothing'"));
+    let flags = "--set cluster.nodes=2 --set cluster.clients=2 --set workload.mix.get=1 \
+                 --set check.history=stale-bounded --set check.staleness='1h'";
+    has(&dir.line(&format!("run m.toml {flags}")).exits(0).out, &["n2 left calls unanswered"]);
+}
+
+#[test]
+fn writes_that_keep_failing_get_a_warning() {
+    let Some(dir) = memory("failing-writes") else { return };
+    let warning = "writes still failed long after the last fault";
+    assert!(!dir.line("run m.toml").exits(0).out.contains(warning));
+    let refuse = "    sys.argv[1] = 'put' if pairs else 'nothing'\n    if op[";
+    dir.write("memory.py", MEMORY.replace("    if op[", refuse));
+    has(&dir.line("run m.toml").exits(0).out, &[warning]);
+}
+
+#[test]
 fn final_reads_do_not_count_for_liveness() {
     let Some(dir) = memory("late-answers") else { return };
     let flags = "--set workload.keys=100000 --set check.liveness={after-heal='100ms',operations=20}";

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use contract::Bug;
+use testbed::RunSpec;
 use testbed::batch::{Runner, Shared, Workers};
 use testbed::programs::Testbed;
 use testbed::registry::Protocol;
@@ -303,6 +304,9 @@ impl Trial {
             if let Some(bad) = &sweep.scenarios[0].bad_input {
                 panic!("seed {} has bad input: {}", bad.first, bad.why);
             }
+            if let Some(doubt) = sweep.scenarios[0].basis.doubt() {
+                panic!("the runs prove nothing: {doubt}");
+            }
             let shows_nothing = sweep.caveats_of(&sweep.scenarios[0]).contains(&Caveat::OnlyKnownFindings);
             assert!(!shows_nothing, "no run passed, and known findings may hide others");
             let missed = sweep.scenarios[0].properties.missed();
@@ -317,19 +321,15 @@ impl Trial {
             );
         }
         let violation = record.violation().expect("the report of a failed run should describe its violation");
-        panic!("{}", self.failure_message(scenario, seed, bug, violation));
+        let finding = sweep.findings().find(|it| it.signature == violation.signature);
+        let spec = finding.expect("the sweep should have the finding of its failed run").spec();
+        panic!("{}", self.failure_message(scenario, spec, violation));
     }
 
     /// Shrinks and saves a failure, and returns the test's failure message.
-    fn failure_message(
-        &self,
-        scenario: &Scenario,
-        seed: Seed,
-        bug: Option<Bug>,
-        violation: &Violation,
-    ) -> String {
+    fn failure_message(&self, scenario: &Scenario, spec: RunSpec, violation: &Violation) -> String {
         let source = scenario.source().clone();
-        let spec = scenario.spec(seed, bug).expect("rebuilding the run of the failed seed should succeed");
+        let seed = spec.seed;
         let shrunk = (!self.shrink_for.is_zero()).then(|| {
             let known = scenario.known_findings();
             shrink_on(
@@ -463,7 +463,8 @@ fn reason(violation: &Violation) -> String {
     for line in &violation.evidence {
         let _ = writeln!(text, "    {line}");
     }
-    text
+    // The evidence may quote a program.
+    testbed::job_log::escape(&text)
 }
 
 /// The folder for saved failures, inside Cargo's target directory.

@@ -205,4 +205,9 @@ fn scenario_with_services_passes_shrinks_and_needs_its_properties() {
         &failure("operator.look.command='false'"),
         &["never true: the operator's `look` succeeds"],
     );
+    assert_mentions(&failure(r#"test.finally='sh -c "echo ::error::a; false"'"#), &[r" \::error::a"]);
+    assert_mentions(
+        &failure(r#"test.finally='bash -c ": >/dev/tcp/127.0.0.1/1 || :"'"#),
+        &["left its machine"],
+    );
 }

@@ -29,6 +29,8 @@ pub mod fingerprint;
 pub mod hunt;
 #[cfg(feature = "images")]
 pub mod images;
+#[doc(hidden)]
+pub mod job_log;
 pub mod limits;
 pub mod metrics;
 mod planning;

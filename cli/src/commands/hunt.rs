@@ -199,7 +199,7 @@ impl HuntDriver<'_> {
             Some(share) => share.round(hunt, wanted, &self.runner, &is_late)?,
             None => {
                 let needs_one_more = results.found.len() + 1 == self.args.max_failures as usize;
-                let is_last = |trial: &Trial| needs_one_more && results.new_violation(hunt, trial).is_some();
+                let is_last = |trial: &Trial| needs_one_more && results.has_new_violation(hunt, trial);
                 let numbers = (round.start..round.start + wanted).take_while(|_| !is_late());
                 let mut trials = Vec::new();
                 let later = run_trials(&self.runner, hunt, numbers, is_last, |trial| trials.push(trial))?;
@@ -207,7 +207,7 @@ impl HuntDriver<'_> {
             }
         };
         // A cancelled trial must not hide the findings of later ones.
-        trials.extend(later.into_iter().filter(|(_, trial)| results.new_violation(hunt, trial).is_some()));
+        trials.extend(later.into_iter().filter(|(_, trial)| results.has_new_violation(hunt, trial)));
         Ok(trials)
     }
 }
@@ -240,6 +240,10 @@ impl HuntResults {
         is_full.then_some(End::Failures).or((args.runs == Some(self.runs)).then_some(End::Done))
     }
 
+    fn has_new_violation(&self, hunt: &Hunt<'_>, trial: &Trial) -> bool {
+        trial.with_sequels().any(|run| self.new_violation(hunt, run).is_some())
+    }
+
     /// A trial's violation, unless it is known, or the scenario already has one with the same signature.
     fn new_violation(&self, hunt: &Hunt<'_>, trial: &Trial) -> Option<Violation> {
         let Ending::Violation(violation) = trial.ending() else { return None };
@@ -268,15 +272,28 @@ impl HuntResults {
             self.bad_input =
                 Some(BadTrial { scenario: hunt.scenario().name(), run: self.runs, why: why.clone() });
         }
+        trial.with_sequels().try_for_each(|run| self.check_run(hunt, number, run, folder))
+    }
+
+    /// Keeps the finding of one run of a trial.
+    fn check_run(
+        &mut self,
+        hunt: &Hunt<'_>,
+        number: u64,
+        trial: &Trial,
+        folder: &ReplayFolder,
+    ) -> Result<(), Problem> {
         let violation = self.new_violation(hunt, trial);
         // A trial is one run of the hunt. Check determinism by repeating it and comparing digests. Repeat only trials
         // that found a new failure, and the first trial if it passed.
-        if violation.is_none() && (number > 0 || ending != Ending::Passed) {
+        if violation.is_none() && (number > 0 || trial.ending() != Ending::Passed) {
             return Ok(());
         }
-        let (spec, mut kept) = (hunt.spec(number)?, SavedReplays::default());
+        let mut spec = hunt.spec(number)?;
+        spec.passed_over.clone_from(trial.passed_over());
+        let mut kept = SavedReplays::default();
         let repeat = repeat(spec.clone(), trial);
-        self.difference = repeat.difference;
+        self.difference = self.difference.take().or(repeat.difference);
         if let Some(violation) = violation {
             // To save time, a trial does not trace the keys or the message behind its violation. The repeat does.
             let explained = repeat.violation.filter(|it| it.signature == violation.signature);

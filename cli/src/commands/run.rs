@@ -4,7 +4,7 @@ use std::iter;
 
 use serde_json::json;
 use testbed::checker::formats::{edn, jsonl};
-use testbed::report::Ending;
+use testbed::report::{Ending, Finding, Violation};
 use testbed::scenario::KnownFinding;
 use testbed::show::result_chapter;
 use testbed::view::page::{Chapter, Tone};
@@ -74,6 +74,7 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     }
     let report = &run.report;
     let known = KnownFinding::of_run(scenario.known_findings(), &run);
+    let further = further_violations(&spec, &run.ending, limits);
     if args.json {
         let mut document = json!({ "report": &report, "plan": released_plan(&spec), "reproduce": &again });
         document["known_finding"] = json!(known.map(|finding| &finding.name));
@@ -84,6 +85,9 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
         document["answers"] = json!(run.answers);
         document["warnings"] = json!(run.warnings);
         if let Some(guests) = &run.guests {
+            document["basis"] = json!(run.basis);
+            let findings = further.iter().map(|violation| Finding::from(violation.clone()));
+            document["further_findings"] = json!(Vec::from_iter(findings));
             document["unsupported_calls"] = json!(guests.unsupported_calls);
             document["gaps"] = json!(guests.gaps);
             document["busy_loops"] = json!(guests.busy_loops);
@@ -97,6 +101,14 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     if let Some(KnownFinding { name, reason, .. }) = known {
         text += &(wrapped("known       ", &one_line(&format!("{name}: {reason}"))) + "\n");
     }
+    for violation in &further {
+        text += &format!(
+            "{:<11} {}\n",
+            "later",
+            show::verdict(&Ending::Violation(violation.clone()).into(), out, term)
+        );
+        text += &show::violation(violation);
+    }
     if run.ending != Ending::Passed {
         text += &show::reproduce_line(&again, out, term);
     }
@@ -107,6 +119,19 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     views.finish()?;
     Problem::check_input(format_args!("seed {}", spec.seed), &run.ending)?;
     Ok(Exit::of(&run.ending))
+}
+
+/// The violations that follow if the run goes on after each failed assertion.
+fn further_violations(spec: &RunSpec, ending: &Ending, limits: Limits) -> Vec<Violation> {
+    let mut violations = Vec::new();
+    let mut beyond = ending.violation().and_then(|first| first.spec_beyond(spec));
+    while let Some(spec) = beyond {
+        let run = testbed::run_spec_within(&spec, RunContext::default(), &mut limits.watch());
+        let Ok(Ending::Violation(violation)) = run.map(|run| run.ending) else { break };
+        beyond = violation.spec_beyond(&spec);
+        violations.push(violation);
+    }
+    violations
 }
 
 /// The JSON field `plan` keeps the layout of version 0.2.0.

@@ -7,12 +7,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use serde_json::json;
-use testbed::RunSpec;
-use testbed::Seed;
 use testbed::bundle::Bundle;
-use testbed::scenario::Source;
+use testbed::scenario::{KnownFinding, Scenario, Source};
 use testbed::show::result_chapter;
 use testbed::shrink::{DoesNotFail, ShrunkRun, Size};
+use testbed::{RunContext, RunSpec, Seed};
 
 use super::{pack, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
@@ -86,7 +85,22 @@ fn load(args: &ShrinkArgs) -> Result<(Source, RunSpec), Problem> {
     let scenario = scenarios::load_row(&args.target, &args.changes.overrides(), args.changes.row.as_deref())?;
     reject_unreachable_bug(args.changes.bug, iter::once(&scenario))?;
     let spec = scenario.spec(Seed(args.seed), args.changes.bug)?;
-    Ok((scenario.source().clone(), spec))
+    Ok((scenario.source().clone(), beyond_known_assertions(&scenario, spec)))
+}
+
+/// The run with the seed's first new finding. A sweep reports that one, even if a known assertion fails sooner.
+fn beyond_known_assertions(scenario: &Scenario, first: RunSpec) -> RunSpec {
+    let known = scenario.known_findings();
+    let mut next = known.iter().any(KnownFinding::may_be_assertion).then(|| first.clone());
+    while let Some(spec) = next {
+        let run = testbed::run_spec(&spec, RunContext::default());
+        let Some(violation) = run.ending.violation() else { break };
+        if KnownFinding::of_run(known, &run).is_none() {
+            return spec;
+        }
+        next = violation.spec_beyond(&spec);
+    }
+    first
 }
 
 fn is_replay(target: &Path) -> bool {

@@ -85,3 +85,44 @@ fn only_the_merged_shards_need_to_reach_a_property() {
     }
     has(&dir.line("sweep merge shards").exits(0).out, &["side-0", "side-1"]);
 }
+
+#[test]
+fn assertion_does_not_hide_the_failure_of_a_slow_test() {
+    let Some(dir) = asserting("slow-test") else { return };
+    let keys = |record: &str, seconds: u32| {
+        format!(
+            "test.run = 'sh -c \"sleep {seconds}; exit 1\"'\n\
+             service.a.command = 'sh -c \"sh {{here}}/assert.sh p {record} true true true; sleep 9999\"'"
+        )
+    };
+    for record in ["reachability", "sometimes"] {
+        run(&dir, &keys(record, 30)).exits(1);
+        run(&dir, &keys(record, 999)).exits(3);
+    }
+    run(&dir, &keys("always", 3)).exits(1);
+    has(&run(&dir, &keys("always", 999)).exits(0).out, &["not checked the exit of `test.run`"]);
+}
+
+#[test]
+fn run_goes_on_after_a_failed_assertion() {
+    let Some(dir) = asserting("goes-on") else { return };
+    let fails = |name| format!("'sh assert.sh {name} always true true false'");
+    let known = "[[known]]\nreason = 'r'\nsignature = 'property/cold'";
+    let keys = format!("test.first = [{}, {}, {}, 'false']\n", fails("cold"), fails("lost"), fails("cold"));
+    has(&run(&dir, &keys).exits(1).out, &["property/cold", "property/lost", "signature test/first"]);
+
+    write(&dir, &format!("{keys}{known}"));
+    let swept = &dir.line("sweep s.toml --seeds 0..2 --json").exits(1).json()["scenarios"][0];
+    let findings = swept["tally"]["findings"].as_object().expect("a tally should have findings");
+    assert_eq!(Vec::from_iter(findings.keys()), ["property/lost", "test/first"]);
+    for signature in findings.keys() {
+        let replay = swept["replays"][signature]["0"].as_str().expect(signature);
+        has(&dir.line(&format!("replay {replay} --allow-commands")).exits(1).out, &["reproduced", signature]);
+    }
+    has(&dir.line("hunt s.toml --runs 2").exits(1).out, &["finding property/lost", "finding test/first"]);
+    has(&dir.line("shrink s.toml --max-runs 2").exits(1).out, &["signature property/lost"]);
+
+    // The other checks have passed in each run, so the known finding hides nothing.
+    write(&dir, &format!("test.first = {}\n{known}", fails("cold")));
+    has(&dir.line("sweep s.toml --seeds 0..2").exits(0).out, &["2 with a known finding"]);
+}

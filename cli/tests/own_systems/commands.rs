@@ -1,11 +1,7 @@
 //! The commands of `[test]`.
 
-use std::fs::{self, Permissions};
-use std::os::unix::fs::PermissionsExt;
-
 use super::{IDLE, printed, run, scenario, texts};
 use crate::binaries::has;
-use crate::command::TestDir;
 
 #[test]
 fn failing_command_is_a_finding_with_its_stage_and_output() {
@@ -83,11 +79,6 @@ fn copies_run_at_once_and_may_repeat() {
     assert_eq!(again.len(), 7);
 }
 
-fn write_executable(dir: &TestDir, file: &str, script: &str) {
-    dir.write(file, format!("#!/bin/sh\n{script}"));
-    fs::set_permissions(dir.0.join(file), Permissions::from_mode(0o755)).expect(file);
-}
-
 #[test]
 fn folder_runs_each_kind_in_its_turn() {
     let Some(dir) = scenario("folder", "test = { folder = 't', pause = '50ms' }") else { return };
@@ -105,14 +96,14 @@ fn folder_runs_each_kind_in_its_turn() {
         ("finally_a", "test ! -e busy.*".to_owned()),
         ("helper_a", "false".to_owned()),
     ] {
-        write_executable(&dir, &format!("t/{name}"), &script);
+        dir.write_executable(&format!("t/{name}"), &script);
     }
     let sweep = dir.line("sweep s.toml --seeds 0..12 --json").exits(0).json();
     let properties =
         sweep["scenarios"][0]["properties"].as_array().expect("the sweep should list properties");
     assert_eq!(properties.len(), 8);
     assert!(properties.iter().all(|it| it["status"] == "held"), "{properties:?}");
-    write_executable(&dir, "t/anytime_a", "false");
+    dir.write_executable("t/anytime_a", "false");
     has(&dir.line("sweep s.toml --seeds 0..2").exits(1).out, &["finding test/anytime_a"]);
 }
 

@@ -2,20 +2,26 @@
 
 mod assertions;
 mod bad_input;
+mod basis;
 mod commands;
 mod examples;
 mod faults;
-mod linux;
 mod host_files;
+mod linux;
 mod quotes;
+mod recovery;
 mod refusals;
 mod services;
 mod set_up;
 mod shell_syntax;
 mod shrinking;
+mod symptoms;
 mod text;
 mod tools;
 mod workloads;
+
+use std::fs::{self, Permissions};
+use std::os::unix::fs::PermissionsExt;
 
 use crate::binaries::dir;
 use crate::command::{CommandOutput, TestDir};
@@ -56,4 +62,11 @@ fn printed(dir: &TestDir, keys: &str, machine: &str) -> Vec<(f64, String)> {
 
 fn texts(lines: &[(f64, String)]) -> Vec<&str> {
     lines.iter().map(|(_, text)| text.as_str()).collect()
+}
+
+impl TestDir {
+    fn write_executable(&self, file: &str, script: &str) {
+        self.write(file, format!("#!/bin/sh\n{script}"));
+        fs::set_permissions(self.0.join(file), Permissions::from_mode(0o755)).expect(file);
+    }
 }

@@ -122,10 +122,6 @@ fn output_of_all_machines_is_in_one_order_and_can_be_searched() {
 fn report_changes_no_line_of_a_trace() {
     let Some(dir) = payments("story-trace") else { return };
     dir.write("s.toml", PAYMENTS);
-    // Python lists its script's folder, so both runs must find the same names there.
-    for file in ["plain", "recorded", "page.html"] {
-        dir.write(file, "");
-    }
     let plain = dir.line("run s.toml --trace plain").exits(1);
     let recorded = dir.line("run s.toml --trace recorded --report page.html").exits(1);
     assert_eq!(plain.field("digest"), recorded.field("digest"));

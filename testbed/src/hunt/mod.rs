@@ -44,7 +44,7 @@ use self::places::LivePlaces;
 use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past, strikes};
 use crate::registry::run_spec_within;
-use crate::report::{Ending, Properties, Verdict};
+use crate::report::{Basis, Ending, Properties, Verdict};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::usual::{self, Shift, UsualTally};
 
@@ -80,6 +80,7 @@ pub struct Hunt<'a> {
     lengths: Vec<TrialLength>,
     usual: UsualTally,
     properties: Properties,
+    basis: Basis,
     /// The number of trials that passed.
     passed: u64,
     /// The number of trials with each known finding, by its name.
@@ -115,12 +116,31 @@ pub struct Trial {
     live_locks: BTreeSet<CodePlace>,
     /// The states that it reached first or more cheaply, and how.
     gains: Option<(ParentRun, Vec<Visit>)>,
+    /// The facts on which its pass rests.
+    #[serde(default)]
+    basis: Basis,
+    /// See [`RunSpec::passed_over`].
+    #[serde(default)]
+    passed_over: BTreeSet<String>,
+    /// The run that goes beyond its failed assertion.
+    #[serde(default)]
+    sequel: Option<Box<Self>>,
 }
 
 impl Trial {
     /// How the run ended. Its [`verdict`](Self::verdict) derives from this.
     pub fn ending(&self) -> Ending {
         self.ending.clone().unwrap_or_else(|| self.verdict.clone().into())
+    }
+
+    /// This trial, and the runs that go beyond each of its failed assertions.
+    pub fn with_sequels(&self) -> impl Iterator<Item = &Self> {
+        std::iter::successors(Some(self), |trial| trial.sequel.as_deref())
+    }
+
+    /// The failed assertions that this run goes beyond. [`Hunt::spec`] gives a run without any.
+    pub fn passed_over(&self) -> &BTreeSet<String> {
+        &self.passed_over
     }
 }
 
@@ -142,6 +162,7 @@ impl<'a> Hunt<'a> {
             lengths,
             usual,
             properties: Properties::default(),
+            basis: Basis::default(),
             passed: 0,
             known_findings: BTreeMap::new(),
             digest: Digest(0),
@@ -167,6 +188,16 @@ impl<'a> Hunt<'a> {
     /// As [`Hunt::spec`].
     pub fn run(&self, number: u64, exceeded: &mut Ask<'_>) -> Result<Trial, ScenarioError> {
         let (spec, origin, tactics) = self.draw(number)?;
+        Ok(self.run_spec(number, &spec, (origin, tactics), exceeded))
+    }
+
+    fn run_spec(
+        &self,
+        number: u64,
+        spec: &RunSpec,
+        (origin, tactics): (Option<u64>, Vec<u32>),
+        exceeded: &mut Ask<'_>,
+    ) -> Trial {
         let mut trial = Trial {
             verdict: Verdict::Ok,
             known_finding: None,
@@ -181,13 +212,18 @@ impl<'a> Hunt<'a> {
             rare: Vec::new(),
             live_locks: BTreeSet::new(),
             gains: None,
+            basis: Basis::default(),
+            passed_over: spec.passed_over.clone(),
+            sequel: None,
         };
-        if let Err(unfinished) = self.fill(&mut trial, number, &spec, tactics, exceeded) {
+        if let Err(unfinished) = self.fill(&mut trial, number, spec, tactics.clone(), exceeded) {
             trial.verdict = Verdict::Inconclusive { what: unfinished.to_string() };
             trial.ending = Some(Ending::Limit(unfinished));
             trial.events = spec.events;
         }
-        Ok(Trial { met_bug: self.bug.is_some_and(Bug::was_consulted), ..trial })
+        let beyond = trial.ending.as_ref().and_then(|ending| ending.violation()?.spec_beyond(spec));
+        trial.sequel = beyond.map(|spec| Box::new(self.run_spec(number, &spec, (origin, tactics), exceeded)));
+        Trial { met_bug: self.bug.is_some_and(Bug::was_consulted), ..trial }
     }
 
     fn fill(
@@ -209,7 +245,8 @@ impl<'a> Hunt<'a> {
         context.coverage = coverage.clone();
         let run = run_spec_within(spec, context, exceeded)?;
         let fired = run.fired_in_spec_time();
-        let RunResult { mut ending, mut report, measurements, guests, .. } = run;
+        let RunResult { mut ending, mut report, measurements, guests, basis, .. } = run;
+        trial.basis = basis;
         let guests = guests.unwrap_or_default();
         trial.properties = guests.properties;
         trial.live_locks = guests.live_locks;
@@ -250,8 +287,11 @@ impl<'a> Hunt<'a> {
             self.events += trial.events;
             self.digest.0 = self.digest.0.wrapping_add(trial.digest.0);
             self.usual.add(&trial.usual);
-            self.properties.add(&trial.properties);
-            self.passed += u64::from(trial.ending() == Ending::Passed);
+            // The last run has evaluated all that the earlier ones have.
+            let last = trial.with_sequels().last().unwrap_or(&trial);
+            self.properties.add(&last.properties);
+            self.basis.add(&last.basis);
+            self.passed += u64::from(last.ending() == Ending::Passed);
             if let Some(name) = trial.known_finding {
                 *self.known_findings.entry(name).or_default() += 1;
             }
@@ -288,6 +328,11 @@ impl<'a> Hunt<'a> {
     /// The results of the assertions and the test's commands, over all trials.
     pub fn properties(&self) -> &Properties {
         &self.properties
+    }
+
+    /// The facts on which the passing trials rest.
+    pub fn basis(&self) -> &Basis {
+        &self.basis
     }
 
     /// The scenario.

@@ -16,7 +16,7 @@ use super::names::{Faults, NameSet, ValidatedName};
 use super::numbered;
 use super::sections::File;
 use crate::plan::Kind;
-use crate::report::{DataLoss, Fired, LossCause, Subjects};
+use crate::report::{DataLoss, FindingKind, Fired, LossCause, Subjects, Violation};
 
 section! {
     /// A finding that sweeps and hunts count apart. A failure must fit every key that is given.
@@ -96,6 +96,24 @@ impl KnownFinding {
     pub fn of_run<'a>(known: &'a [Self], run: &RunResult) -> Option<&'a Self> {
         let violation = run.ending.violation()?;
         known.iter().find(|it| it.matches(&violation.signature, &violation.subjects, &run.report.fired))
+    }
+
+    /// Whether it accepts this signature together with failures that have other causes.
+    pub(crate) fn is_broad_for(&self, signature: &str) -> bool {
+        let has_more_keys = self.output.is_some()
+            || self.fault.is_some()
+            || self.loss.is_some()
+            || !self.situations.is_empty();
+        // The whole signature of a test names its assertion or its error.
+        let is_of_test =
+            FindingKind::of_check(signature.split('/').next().unwrap_or_default()) == FindingKind::Test;
+        let names_cause = is_of_test && self.signatures.iter().any(|listed| listed == signature);
+        !has_more_keys && !names_cause
+    }
+
+    /// Whether it accepts a failed assertion of a Linux program.
+    pub fn may_be_assertion(&self) -> bool {
+        self.signatures.iter().any(|signature| starts_with_parts(signature, Violation::PROPERTY))
     }
 
     /// Whether it fits a violation. `fired` has the faults of that run.

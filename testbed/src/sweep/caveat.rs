@@ -1,10 +1,12 @@
 //! The conclusion of a sweep, and everything besides findings that weakens it.
 
+use std::collections::BTreeMap;
+
 use contract::{Bug, Seed};
 
 use super::{BadInputRuns, End, ScenarioTotals, Sweep};
 use crate::plan::Sometimes;
-use crate::report::{PropertyStatus, RunWarning};
+use crate::report::{Doubt, PropertyStatus, RunWarning};
 use crate::usual::Shift;
 
 /// What a sweep has shown. A later variant overrides an earlier one.
@@ -85,6 +87,22 @@ pub enum Caveat {
     },
     /// Some runs had bad input.
     BadInput(BadInputRuns),
+    /// A known finding has nothing but a signature, and so may hide other failures.
+    BroadKnownFinding {
+        /// Its name.
+        name: String,
+        /// The message of a failure that it has accepted.
+        example: String,
+    },
+    /// The runs that passed prove nothing together.
+    Doubt(Doubt),
+    /// Some of the runs that passed have this warning, and one would be enough.
+    Gap {
+        /// The warning.
+        warning: RunWarning,
+        /// The number of those runs.
+        runs: u64,
+    },
 }
 
 impl Caveat {
@@ -94,12 +112,15 @@ impl Caveat {
             Self::BugNotReached(_)
             | Self::UnsupportedCalls(_)
             | Self::Warning(_)
+            | Self::Gap { .. }
+            | Self::BroadKnownFinding { .. }
             | Self::SituationNotReached { is_required: false, .. } => Conclusion::Holds,
             Self::NoRun
             | Self::Unfinished { .. }
             | Self::Inconclusive { .. }
             | Self::NoOperationAnswered
             | Self::OnlyKnownFindings
+            | Self::Doubt(_)
             | Self::PropertyMissed { .. }
             | Self::SituationNotReached { is_required: true, .. } => Conclusion::Inconclusive,
             Self::ShardConflict(_) | Self::Unstable(_) => Conclusion::NotDeterministic,
@@ -108,6 +129,23 @@ impl Caveat {
             Self::InvalidScenario => Conclusion::InvalidScenario,
             Self::BadInput(_) => Conclusion::BadInput,
         }
+    }
+}
+
+impl ScenarioTotals<'_> {
+    /// The caveats of its passing runs.
+    fn gaps(&self) -> Vec<Caveat> {
+        // The runs that failed have reached something, and are no part of the basis.
+        let doubt = self.basis.doubt().filter(|_| self.tally.findings.is_empty());
+        let mut gaps = BTreeMap::from_iter(self.basis.gaps());
+        gaps.extend(self.warnings.iter().flatten().map(|shared| (shared.clone(), self.basis.runs())));
+        if let Some(doubt) = &doubt {
+            gaps.remove(&doubt.warning());
+        }
+        let caveat = |(warning, runs)| {
+            if runs == self.basis.runs() { Caveat::Warning(warning) } else { Caveat::Gap { warning, runs } }
+        };
+        doubt.map(Caveat::Doubt).into_iter().chain(gaps.into_iter().map(caveat)).collect()
     }
 }
 
@@ -147,13 +185,18 @@ impl Sweep<'_> {
             caveats.push(Caveat::Inconclusive { runs, seeds });
         }
         caveats.extend(totals.is_unanswered().then_some(Caveat::NoOperationAnswered));
-        if totals.runs_with_known_findings() > 0 && tally.ok == 0 && tally.findings.is_empty() {
+        // A run that passes beyond a known failed assertion has a basis too.
+        let has_pass = tally.ok > 0 || totals.basis.runs() > 0;
+        if totals.runs_with_known_findings() > 0 && !has_pass && tally.findings.is_empty() {
             caveats.push(Caveat::OnlyKnownFindings);
         }
         for (name, status) in totals.properties.missed() {
             caveats.push(Caveat::PropertyMissed { name: name.to_owned(), status });
         }
-        caveats.extend(totals.warnings.iter().flatten().cloned().map(Caveat::Warning));
+        for (name, (_, example)) in &totals.broadly_known {
+            caveats.push(Caveat::BroadKnownFinding { name: name.clone(), example: example.clone() });
+        }
+        caveats.extend(totals.gaps());
         let calls = Vec::from_iter(totals.unsupported_calls.iter().cloned());
         caveats.extend((!calls.is_empty()).then_some(Caveat::UnsupportedCalls(calls)));
         caveats.extend(totals.shifts().map(Caveat::Shifted));

@@ -12,7 +12,7 @@ use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
 use crate::replay::SavedRun;
 use crate::report::{
-    Ending, Explanation, Finding, FindingKind, Properties, RunWarning, SITUATIONS, Violation, lasting,
+    Basis, Ending, Explanation, Finding, FindingKind, Properties, RunWarning, SITUATIONS, Violation, lasting,
 };
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::trail::Recorder;
@@ -81,6 +81,15 @@ pub struct RunRecord {
     /// The results of the assertions and the test's commands.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) properties: Properties,
+    /// The facts on which its pass rests. With a known finding, they are those of the run that went beyond it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) basis: Basis,
+    /// See [`RunSpec::passed_over`].
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) passed_over: BTreeSet<String>,
+    /// The runs of the same seed that went beyond this one's failed assertion, and have new findings.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    further: Vec<Self>,
     #[serde(skip)]
     violation: Option<Box<Violation>>,
     /// The violation as [`RunRecord::finding`] lends it.
@@ -100,18 +109,21 @@ pub(super) struct WholeRecord {
     pub(super) record: RunRecord,
     violation: Option<Box<Violation>>,
     replay: Option<Box<SavedRun>>,
+    further: Vec<Self>,
 }
 
 impl From<RunRecord> for WholeRecord {
     fn from(mut record: RunRecord) -> Self {
         record.finding = None;
-        Self { violation: record.violation.take(), replay: record.replay.take(), record }
+        let further = record.further.drain(..).map(Self::from).collect();
+        Self { violation: record.violation.take(), replay: record.replay.take(), further, record }
     }
 }
 
 impl From<WholeRecord> for RunRecord {
-    fn from(WholeRecord { record, violation, replay }: WholeRecord) -> Self {
-        Self { replay, ..record }.with_violation(violation)
+    fn from(WholeRecord { record, violation, replay, further }: WholeRecord) -> Self {
+        Self { replay, further: further.into_iter().map(Self::from).collect(), ..record }
+            .with_violation(violation)
     }
 }
 
@@ -140,28 +152,83 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 }
 
 impl RunRecord {
-    /// Runs a task. Some tasks run twice, as a check of determinism. `on_failure` is called between the two runs.
+    /// Runs a task, and goes on beyond each failed assertion. `on_failure` gets the first new finding, before its run
+    /// is repeated.
     pub(super) fn run<L: FnMut() -> Option<Exceeded>>(
         work: &Work,
         task: Task,
         limits: impl Fn() -> L,
         on_failure: impl Fn(Task, Self),
     ) -> Result<Self, ScenarioError> {
+        let mut spec = work.scenarios[task.scenario].spec(work.seeds.get(task.seed_index), work.bug)?;
+        let mut record = Self::checked(work, task, &spec, &limits, &on_failure);
+        let mut beyond = record.spec_beyond(&spec);
+        while let Some(next) = beyond {
+            spec = next;
+            let has_finding = record.is_failure();
+            let unless_reported = |task, provisional| {
+                if !has_finding {
+                    on_failure(task, provisional);
+                }
+            };
+            let later = Self::checked(work, task, &spec, &limits, &unless_reported);
+            beyond = later.spec_beyond(&spec);
+            record = record.continued_by(later);
+        }
+        Ok(record)
+    }
+
+    fn spec_beyond(&self, spec: &RunSpec) -> Option<RunSpec> {
+        // The next run could differ before this failure too.
+        if self.unstable { None } else { self.violation()?.spec_beyond(spec) }
+    }
+
+    /// Adds the run that has gone beyond the seed's latest failed assertion.
+    fn continued_by(mut self, mut later: Self) -> Self {
+        if later.digest.is_some() {
+            // That run has evaluated all that the earlier ones have.
+            self.properties.clone_from(&later.properties);
+        }
+        if !self.is_failure() && (later.is_failure() || later.bad_input) {
+            return later;
+        }
+        if later.new_signature().is_some() && !later.unstable {
+            later.properties = Properties::default();
+            self.further.push(later);
+        } else if !self.is_failure() {
+            self.basis = later.basis;
+        }
+        self
+    }
+
+    /// Carries out one run of a task. Some run twice, as a check of determinism. `on_failure` is called between the two.
+    fn checked<L: FnMut() -> Option<Exceeded>>(
+        work: &Work,
+        task: Task,
+        spec: &RunSpec,
+        limits: &impl Fn() -> L,
+        on_failure: &impl Fn(Task, Self),
+    ) -> Self {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
         let scenario = &work.scenarios[task.scenario];
-        let spec = scenario.spec(seed, work.bug)?;
         let known = scenario.known_findings();
-        let run = |context| match work.ask_child(&spec, Question::Record(known.to_vec())) {
+        let run = |context| match work.ask_child(spec, Question::Record(known.to_vec())) {
             Some(answer) => answer.map_or_else(Self::unfinished, <Self as From<WholeRecord>>::from),
-            None => Self::once(&spec, scenario.usual(), known, context, &mut limits()),
+            None => Self::once(spec, scenario.usual(), known, context, &mut limits()),
         };
         let mut context = RunContext::default();
         context.functions.clone_from(&work.functions);
-        let host = twice::HostWatch::start(&spec);
+        let host = twice::HostWatch::start(spec);
         let mut record = run(context);
         let is_violation = record.new_signature().is_some();
         let number = (number != seed.0).then_some(number);
-        let of_task = |record| Self { scenario: task.scenario, seed: seed.0, number, ..record };
+        let of_task = |record| Self {
+            scenario: task.scenario,
+            seed: seed.0,
+            number,
+            passed_over: spec.passed_over.clone(),
+            ..record
+        };
         if is_violation {
             on_failure(task, of_task(Self { is_provisional: true, ..record.clone() }));
         }
@@ -169,12 +236,12 @@ impl RunRecord {
             // A trace adds little to a run of commands. Other runs would take several times as long, and most of
             // their failures need no replay.
             let repeat = |context| match is_violation && spec.system.commands.is_some() {
-                true => Self::with_replay(scenario, &spec, context, &mut limits()),
+                true => Self::with_replay(scenario, spec, context, &mut limits()),
                 false => run(context),
             };
             let is_watched = twice::is_watched_at(task.seed_index, work.seeds.len());
             let second =
-                if is_watched { twice::watched(&spec, repeat) } else { repeat(RunContext::default()) };
+                if is_watched { twice::watched(spec, repeat) } else { repeat(RunContext::default()) };
             match second {
                 second @ Self { digest: None, .. } => record = second,
                 second => {
@@ -189,7 +256,7 @@ impl RunRecord {
                 record = Self::unfinished(format!("{change} while it ran"));
             }
         }
-        Ok(of_task(record))
+        of_task(record)
     }
 
     /// Records the replay too, unless the run finds new busy loops. Those need [`SavedRun::record`].
@@ -233,6 +300,7 @@ impl RunRecord {
                 Self {
                     known_finding: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
                     warnings: run.warnings,
+                    basis: run.basis,
                     properties: run
                         .guests
                         .as_ref()
@@ -318,12 +386,24 @@ impl RunRecord {
         self.summary.as_deref().cloned().unwrap_or(exact)
     }
 
+    pub(super) fn signature(&self) -> Option<&String> {
+        if let Outcome::Violation { signature, .. } = &self.outcome { Some(signature) } else { None }
+    }
+
     /// The signature of its violation, unless that is a known finding.
     pub(super) fn new_signature(&self) -> Option<&String> {
-        match &self.outcome {
-            Outcome::Violation { signature, .. } if self.known_finding.is_none() => Some(signature),
-            _ => None,
-        }
+        self.signature().filter(|_| self.known_finding.is_none())
+    }
+
+    /// The seed's runs with a new finding, each with its signature.
+    pub(super) fn new_findings(&self) -> impl Iterator<Item = (&String, &Self)> {
+        let finished = [self].into_iter().chain(&self.further).filter(|record| record.digest.is_some());
+        finished.filter_map(|record| Some((record.new_signature()?, record)))
+    }
+
+    /// The number of its findings beyond the first.
+    pub(super) fn further_findings(&self) -> u64 {
+        self.further.len() as u64
     }
 
     /// Whether the run has a new finding, or differed from its repetition.
@@ -356,6 +436,9 @@ impl RunRecord {
             tally.add_without_verdict(digest, self.ns, counts.chain(own));
         } else {
             tally.add_run(self.seed(), digest, self.ns, &self.outcome, counts.chain(own));
+        }
+        for further in &self.further {
+            tally.add_outcome(self.seed(), &further.outcome);
         }
     }
 

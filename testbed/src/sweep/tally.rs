@@ -107,6 +107,10 @@ impl Tally {
         counts: impl Iterator<Item = (&'static str, u64)>,
     ) {
         self.add_without_verdict(digest, simulated_ns, counts);
+        self.add_outcome(seed, outcome);
+    }
+
+    pub(super) fn add_outcome(&mut self, seed: Seed, outcome: &Outcome) {
         match outcome {
             Outcome::Ok => self.ok += 1,
             Outcome::Inconclusive => self.add_inconclusive(1, &[seed]),
@@ -145,7 +149,7 @@ impl Tally {
         }
     }
 
-    /// Runs with a violation.
+    /// The violations. In a sweep, a seed has several if it goes on after a failed assertion.
     pub fn violations(&self) -> u64 {
         self.findings.values().map(|group| group.seeds).sum()
     }

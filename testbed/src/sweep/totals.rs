@@ -11,7 +11,7 @@ use super::index_set::IndexSet;
 use super::{Group, RunRecord, Tally, Task, Work};
 use crate::batch::{Runner, Workers};
 use crate::replay::SavedRun;
-use crate::report::{Explanation, Properties, RunWarning, Violation};
+use crate::report::{Basis, Explanation, Properties, RunWarning, Violation};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError, Seeds};
 use crate::spec::RunSpec;
 use crate::twice::Difference;
@@ -60,6 +60,12 @@ pub struct ScenarioTotals<'a> {
     pub bad_input: Option<BadInputRuns>,
     /// The results of the assertions and the test's commands.
     pub properties: Properties,
+    /// The facts on which its passes rest.
+    pub basis: Basis,
+    /// The findings that are not the first of their seeds.
+    further_findings: u64,
+    /// For each known finding with a broad entry: the lowest seed that it has accepted, and that message.
+    pub(super) broadly_known: BTreeMap<String, (Seed, String)>,
     work: &'a Work,
     /// The indexes of the seeds that have a run record.
     recorded: IndexSet,
@@ -110,6 +116,8 @@ pub struct FindingDetails {
     pub violation: Option<Violation>,
     /// Empty unless the sweep saves replays.
     pub replays: SavedReplays,
+    /// The failed assertions that the run of the lowest seed goes beyond.
+    passed_over: BTreeSet<String>,
 }
 
 /// The replays of one finding.
@@ -197,6 +205,9 @@ impl<'a> Sweep<'a> {
             bad_input: None,
             undecided: Tally::default(),
             properties: Properties::default(),
+            basis: Basis::default(),
+            further_findings: 0,
+            broadly_known: BTreeMap::new(),
             work,
             recorded: IndexSet::default(),
             provisional: Vec::new(),
@@ -272,7 +283,9 @@ impl<'a> Sweep<'a> {
 
     /// The plan of an unstable run, if no difference is located yet.
     pub(super) fn unexplained(&self, task: Task, record: &RunRecord) -> Option<RunSpec> {
-        let spec = || self.work.spec_again(self.scenarios[task.scenario].scenario, record.seed());
+        let spec = || {
+            self.work.spec_again(self.scenarios[task.scenario].scenario, record.seed(), &record.passed_over)
+        };
         (record.unstable && self.difference.is_none()).then(spec)
     }
 
@@ -285,11 +298,18 @@ impl<'a> Sweep<'a> {
         record.add_to(&mut totals.tally);
         totals.usual.add(&record.usual);
         totals.properties.add(&record.properties);
+        totals.basis.add(&record.basis);
+        totals.further_findings += record.further_findings();
         if let Some(name) = &record.known_finding
             && let Some(known) = totals.known_findings.iter_mut().find(|it| it.finding.name == *name)
         {
             known.runs += 1;
             known.first = Some(known.first.map_or(record.seed(), |first| first.min(record.seed())));
+            if record.signature().is_some_and(|signature| known.finding.is_broad_for(signature)) {
+                let example = (record.seed(), record.summary().message);
+                let lowest = totals.broadly_known.entry(name.clone()).or_insert_with(|| example.clone());
+                *lowest = example.min(lowest.clone());
+            }
         }
         if record.bad_input {
             totals.add_bad_input(record);
@@ -309,12 +329,13 @@ impl<'a> Sweep<'a> {
         if record.unstable {
             totals.unstable.insert(record.seed());
         }
-        if let (Some(signature), Some(_)) = (record.new_signature(), record.digest) {
+        for (signature, record) in record.new_findings() {
             let details = totals.details.entry(signature.clone()).or_default();
             if totals.tally.findings[signature].first == record.seed() {
                 details.evidence.clone_from(&record.evidence);
                 details.summary = record.summary();
                 details.violation = record.violation().cloned();
+                details.passed_over.clone_from(&record.passed_over);
             }
         }
     }
@@ -361,7 +382,7 @@ impl<'a> Sweep<'a> {
 
     /// The number of runs with a violation.
     pub fn violations(&self) -> u64 {
-        self.scenarios.iter().map(|totals| totals.tally.violations()).sum()
+        self.scenarios.iter().map(|totals| totals.tally.violations() - totals.further_findings).sum()
     }
 
     /// All findings, by scenario and then by signature.
@@ -437,7 +458,7 @@ impl ScenarioTotals<'_> {
 impl SweepFinding<'_> {
     /// The plan of the lowest failing seed.
     pub fn spec(&self) -> RunSpec {
-        self.work.spec_again(self.scenario, self.group.first)
+        self.work.spec_again(self.scenario, self.group.first, &self.details.passed_over)
     }
 }
 

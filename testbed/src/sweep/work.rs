@@ -1,5 +1,6 @@
 //! The runs of a sweep: each scenario with each seed.
 
+use std::collections::BTreeSet;
 use std::ops::{ControlFlow, Range};
 use std::time::Duration;
 
@@ -138,9 +139,16 @@ impl Work {
     }
 
     /// Draws the plan of a run that has a record.
-    pub(super) fn spec_again(&self, scenario: &Scenario, seed: Seed) -> RunSpec {
-        scenario
+    pub(super) fn spec_again(
+        &self,
+        scenario: &Scenario,
+        seed: Seed,
+        passed_over: &BTreeSet<String>,
+    ) -> RunSpec {
+        let mut spec = scenario
             .spec(seed, self.bug)
-            .expect("planning succeeded for this seed before, so it should succeed again")
+            .expect("planning succeeded for this seed before, so it should succeed again");
+        spec.passed_over.clone_from(passed_over);
+        spec
     }
 }

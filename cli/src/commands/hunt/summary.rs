@@ -9,6 +9,7 @@ use testbed::report::{Explanation, Finding, Violation};
 use testbed::sweep::{self, End};
 
 use super::{BadTrial, HuntArgs, HuntFinding, HuntResults};
+use crate::basis;
 use crate::commands::replay_line;
 use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
@@ -41,6 +42,7 @@ pub(super) fn show(
             "bad_input": results.bad_input,
             "known_findings": Vec::from_iter(hunts.iter().flat_map(known_documents)),
             "properties": Vec::from_iter(hunts.iter().filter_map(properties_document)),
+            "basis": Vec::from_iter(hunts.iter().filter_map(basis_document)),
             "deterministic": results.difference.is_none(),
         }));
     }
@@ -76,6 +78,12 @@ pub(super) fn show(
         if let Some((name, status)) = hunt.properties().missed().next().filter(|_| findings == 0) {
             lines.push(wrapped("  inconclusive: ", &one_line(&(properties::miss(name, status) + &of))));
         }
+        if findings == 0 {
+            lines.extend(basis::text(hunt.basis(), 2).lines().map(str::to_owned));
+        }
+        lines.extend(
+            gaps(hunt, findings == 0).iter().map(|(label, text)| wrapped(&format!("  {label}{of}: "), text)),
+        );
         for (finding, runs) in hunt.known_findings().filter(|(_, runs)| *runs > 0) {
             let what = one_line(&format!("{}{of}: {}", finding.name, counted(runs, "run")));
             lines.push(format!("  {} {what}", term.paint(out, Style::Yellow, "known")));
@@ -119,10 +127,27 @@ pub(super) fn show(
         _ if results.difference.is_some() => Exit::Diverged,
         _ if findings > 0 => Exit::Violation,
         _ if results.inconclusive.is_some() || unmet.is_some() || results.runs == 0 => Exit::Inconclusive,
+        _ if hunts.iter().any(|hunt| hunt.basis().doubt().is_some()) => Exit::Inconclusive,
         _ if hunts.iter().any(Hunt::has_only_known_findings) => Exit::Inconclusive,
         _ if hunts.iter().any(|hunt| hunt.properties().missed().next().is_some()) => Exit::Inconclusive,
         _ => Exit::Holds,
     }
+}
+
+/// The labels and the texts of the gaps in a hunt's passing runs. Only one without findings can be inconclusive.
+fn gaps(hunt: &Hunt<'_>, may_doubt: bool) -> Vec<(&'static str, String)> {
+    let basis = hunt.basis();
+    let doubt = basis.doubt().filter(|_| may_doubt);
+    let mut gaps = basis.gaps();
+    gaps.retain(|(gap, _)| doubt.as_ref().is_none_or(|doubt| doubt.warning() != *gap));
+    let warnings = gaps.iter().map(|(gap, runs)| ("warning", one_line(&basis::gap(gap, *runs, basis))));
+    doubt.iter().map(|doubt| ("inconclusive", doubt.to_string())).chain(warnings).collect()
+}
+
+fn basis_document(hunt: &Hunt<'_>) -> Option<Value> {
+    let basis = Some(hunt.basis()).filter(|basis| basis.runs() > 0)?;
+    let warnings = Vec::from_iter(basis.gaps().into_iter().map(|(gap, _)| gap));
+    Some(json!({ "scenario": hunt.scenario().name(), "basis": basis, "warnings": warnings }))
 }
 
 /// The message of a violation, and the first lines of its evidence.

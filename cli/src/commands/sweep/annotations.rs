@@ -5,12 +5,12 @@
 use std::path::{MAIN_SEPARATOR, Path};
 use std::{env, fs};
 
+use testbed::job_log;
 use testbed::scenario::Scenario;
 use testbed::sweep::Sweep;
 
 use super::{finding, notes};
 use crate::exit::Exit;
-use crate::job_log;
 use crate::problem::Problem;
 
 pub(super) fn of(sweep: &Sweep<'_>) -> String {

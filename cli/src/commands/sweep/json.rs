@@ -67,7 +67,8 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         json!({ "name": finding.name, "reason": finding.reason, "runs": runs, "first": first })
     });
     let warnings = sweep.caveats_of(totals).into_iter().filter_map(|caveat| match caveat {
-        Caveat::Warning(warning) => Some(warning),
+        Caveat::Warning(warning) | Caveat::Gap { warning, .. } => Some(warning),
+        Caveat::Doubt(doubt) => Some(doubt.warning()),
         _ => None,
     });
     json!({
@@ -80,6 +81,7 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         "not_reached": totals.tally.missed(&totals.scenario.sometimes()),
         "unusual": Vec::from_iter(totals.shifts()),
         "warnings": Vec::from_iter(warnings),
+        "basis": totals.basis,
         "properties": properties::document(&totals.properties),
         "evidence": BTreeMap::from_iter(evidence),
         "replays": BTreeMap::from_iter(saved),

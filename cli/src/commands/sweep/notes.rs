@@ -4,6 +4,7 @@ use testbed::scenario::Scenario;
 use testbed::sweep::{Caveat, Conclusion, ScenarioTotals, Sweep};
 
 use super::ONLY_KNOWN_FINDINGS;
+use crate::basis;
 use crate::exit::Exit;
 use crate::properties;
 use crate::show::bug_not_reached;
@@ -72,6 +73,15 @@ fn note<'a>(totals: Option<&ScenarioTotals<'a>>, caveat: &Caveat) -> SweepCaveat
             let names = scenario.and_then(Scenario::commands).map(|it| it.node_names()).unwrap_or_default();
             ("warning", warning.sentence().for_people(&names))
         }
+        Caveat::Gap { warning, runs } => {
+            let of_scenario = totals.expect("only a scenario has passing runs");
+            ("warning", basis::gap(warning, *runs, &of_scenario.basis))
+        }
+        Caveat::BroadKnownFinding { name, example } => (
+            "warning",
+            format!("the known finding `{name}` is so broad that it may hide others; it accepted: {example}"),
+        ),
+        Caveat::Doubt(doubt) => ("inconclusive", doubt.to_string()),
         Caveat::Shifted(shift) => ("unusual", shift.to_string()),
         Caveat::ShardConflict(shard) => {
             ("not deterministic", format!("shard {shard} ran twice with different digests"))

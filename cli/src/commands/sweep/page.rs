@@ -7,6 +7,7 @@ use testbed::view::page::{Chapter, Mark, Packed, Plot, Tone};
 
 use super::summary::{pace, progress, simulated, title, verdicts};
 use super::{SweepReport, finding, notes};
+use crate::basis;
 use crate::exit::Exit;
 use crate::interrupt;
 use crate::text::{as_called, count, counted};
@@ -35,7 +36,7 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
         (Exit::Diverged, _) => (Tone::Bad, "Not deterministic".to_owned()),
         (Exit::Holds, _) => (Tone::Good, "Ok".to_owned()),
         (_, 0) => (Tone::Open, "Inconclusive".to_owned()),
-        _ => (Tone::Bad, format!("{} of {} failed", count(all.violations()), counted(sweep.runs(), "run"))),
+        _ => (Tone::Bad, format!("{} of {} failed", count(sweep.violations()), counted(sweep.runs(), "run"))),
     };
     let mut chapter = Chapter::new(format!("Sweep of {}", title(sweep)), tone, verdict);
     chapter.reason = progress(report);
@@ -76,6 +77,8 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
     for totals in &sweep.scenarios {
         let of =
             if sweep.scenarios.len() > 1 { format!(" of {}", totals.scenario.name()) } else { String::new() };
+        let rows = basis::rows(&totals.basis).into_iter().map(|(label, words)| [label.to_owned(), words]);
+        chapter.table(&format!("The passes{of}"), ["Subject", "Facts"], rows);
         show::add_properties(&mut chapter, &format!("Properties{of}"), &totals.properties);
     }
     let share = |runs: u64| 100.0 * runs as f64 / all.runs as f64;

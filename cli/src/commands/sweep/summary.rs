@@ -8,6 +8,7 @@ use testbed::scenario::Scenario;
 use testbed::sweep::{Caveat, Conclusion, End, ScenarioTotals, Sweep, SweepFinding, Tally};
 
 use super::{SweepReport, finding, notes};
+use crate::basis;
 use crate::properties;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted, one_line, percent, short, span, table};
@@ -16,6 +17,7 @@ use crate::wrap::wrapped;
 const SCREEN_LINES: usize = 24;
 /// These leave room on the screen for the totals and the ending.
 const NOTES_MAX: usize = 3;
+const NOTES_WITHOUT_FINDINGS_MAX: usize = 8;
 const KNOWN_FINDINGS_MAX: usize = 2;
 const FINDINGS_LINES: usize = 13;
 /// Missing shards can split the seeds that are done into thousands of ranges.
@@ -24,7 +26,8 @@ const RANGES_MAX: usize = 4;
 pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: OutputStream, term: &Terminal) -> String {
     let sweep = &report.sweep;
     let (summary, total) = (SummaryFormatter { sweep, verbose, out, term }, sweep.total());
-    let head = summary.folded(&summary.totals(&total, &pace(report))) + &summary.properties();
+    let head =
+        summary.folded(&summary.totals(&total, &pace(report))) + &summary.basis() + &summary.properties();
     let notes = summary.folded(&(summary.notes() + &summary.known_findings()));
     let ending = summary.ending(report);
     let tail = match sweep.end {
@@ -87,6 +90,14 @@ impl SummaryFormatter<'_> {
         text
     }
 
+    /// Findings need the room, and so would the lines of several scenarios.
+    fn basis(&self) -> String {
+        match &self.sweep.scenarios[..] {
+            [totals] if self.verbose || totals.findings().next().is_none() => basis::text(&totals.basis, 2),
+            _ => String::new(),
+        }
+    }
+
     fn properties(&self) -> String {
         let mut text = String::new();
         for totals in self.sweep.scenarios.iter().filter(|totals| !totals.properties.is_empty()) {
@@ -118,6 +129,7 @@ impl SummaryFormatter<'_> {
                 verdicts(self.sweep, slice::from_ref(totals))
             );
             text.extend(totals.tally.digest.map(|digest| format!("  digest {digest}\n")));
+            text += &basis::text(&totals.basis, 2);
             text += &self.situations(&totals.tally);
         }
         text
@@ -130,7 +142,9 @@ impl SummaryFormatter<'_> {
             let reason = note.reason.iter().map(|reason| wrapped("    ", &one_line(reason)) + "\n");
             format!("  {label}{}\n{}", one_line(&note.detail(self.sweep)), String::from_iter(reason))
         });
-        let mut text = self.first(lines.collect(), NOTES_MAX, "more note");
+        let most =
+            if self.sweep.findings().next().is_some() { NOTES_MAX } else { NOTES_WITHOUT_FINDINGS_MAX };
+        let mut text = self.first(lines.collect(), most, "more note");
         text.extend(self.sweep.difference().map(ToString::to_string));
         text
     }
@@ -250,6 +264,10 @@ pub(super) fn verdicts(sweep: &Sweep<'_>, scenarios: &[ScenarioTotals<'_>]) -> S
     }
     if missed > 0 {
         text += &format!("; {} not reached", counted(missed, "required situation"));
+    }
+    let mut caveats = scenarios.iter().flat_map(|totals| sweep.caveats_of(totals));
+    if caveats.any(|caveat| matches!(caveat, Caveat::Doubt(_))) {
+        text += "; the passes prove nothing";
     }
     let missed_properties = scenarios.iter().flat_map(|totals| totals.properties.missed()).count() as u64;
     if missed_properties > 0 {

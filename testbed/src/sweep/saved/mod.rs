@@ -113,15 +113,25 @@ impl SweepStore {
         if let Some(spec) = sweep.unexplained(task, record) {
             sweep.difference = repeated(observer, move || Difference::of_spec(&spec));
         }
-        let (Some(signature), Some(digest)) = (record.new_signature(), record.digest) else {
-            return;
-        };
+        for (signature, record) in record.new_findings() {
+            self.save_finding(sweep, task, (signature, record), observer);
+        }
+    }
+
+    fn save_finding(
+        &self,
+        sweep: &mut Sweep<'_>,
+        task: Task,
+        (signature, record): (&str, &RunRecord),
+        observer: &mut dyn Observer,
+    ) {
+        let digest = record.digest.expect("a run with a finding has finished");
         let totals = &mut sweep.scenarios[task.scenario];
         let details = totals
             .details
             .get_mut(signature)
             .expect("Sweep::add should have stored details for this violation's signature");
-        let spec = || sweep.work.spec_again(totals.scenario, record.seed());
+        let spec = || sweep.work.spec_again(totals.scenario, record.seed(), &record.passed_over);
         let source = totals.scenario.source();
         let replay = |spec| replay_of(record, sweep.work, source, spec, observer);
         let saved = self.folder.keep_recorded(&mut details.replays, digest, spec, replay);

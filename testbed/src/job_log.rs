@@ -10,7 +10,8 @@ use std::fmt::Write as _;
 const PREFIX: &str = "::";
 const OLD_PREFIX: &str = "##[";
 
-pub(crate) fn is_github() -> bool {
+/// Whether this process runs in a job of GitHub Actions.
+pub fn is_github() -> bool {
     env::var_os("GITHUB_ACTIONS").is_some_and(|value| value == "true")
 }
 
@@ -28,12 +29,13 @@ fn is_command(line: &str) -> bool {
     rest.starts_with(char::is_alphabetic) && rest.contains(PREFIX)
 }
 
-pub(crate) fn has_command(text: &str) -> bool {
+/// Whether the runner would obey a part of this text.
+pub fn has_command(text: &str) -> bool {
     text.contains(OLD_PREFIX) || lines(text).any(is_command)
 }
 
 /// Puts a backslash into each command, and into an unfinished line that the next write could make one.
-pub(crate) fn escape(text: &str) -> String {
+pub fn escape(text: &str) -> String {
     let mut escaped = String::new();
     for line in lines(text) {
         let is_unfinished = !line.ends_with(['\n', '\r']);
@@ -51,12 +53,12 @@ pub(crate) fn escape(text: &str) -> String {
 }
 
 /// Escapes a text that follows our own words on its line.
-pub(crate) fn escape_within_line(text: &str) -> String {
+pub fn escape_within_line(text: &str) -> String {
     text.replace(OLD_PREFIX, r"##\[")
 }
 
 /// The same JSON, without commands and control characters. Only a string can hold those, so `\u` keeps its value.
-pub(crate) fn escape_json(json: &str) -> String {
+pub fn escape_json(json: &str) -> String {
     let mut escaped = String::with_capacity(json.len());
     for letter in json.chars() {
         if letter.is_control() && letter != '\n' || letter == '[' && escaped.ends_with("##") {

@@ -1,0 +1,119 @@
+//! Failures that a careless test does not turn into an exit status.
+
+use super::{run, scenario, write};
+use crate::binaries::has;
+
+/// Answers `/health`. Its argument says what it does with other paths.
+const API: &str = r#"
+import socket, sys
+listener, peers = socket.create_server(("", 80)), []
+while True:
+    peers.append(listener.accept()[0])
+    status = "200" if b"health" in peers[-1].recv(99) else sys.argv[1]
+    if status != "hang": peers[-1].send(b"HTTP/1.1 %s X\r\n\r\n" % status.encode())"#;
+
+/// Requests these paths in turn, and ignores all errors.
+const GET: &str = r#"
+import socket, sys
+for path in sys.argv[1:] * 4:
+    peer = socket.create_connection(("api", 80), timeout=0.3)
+    peer.send(b"GET /%s HTTP/1.1\r\n\r\n" % path.encode())
+    try: peer.recv(99)
+    except OSError: pass"#;
+
+#[test]
+fn passing_command_that_prints_a_failure_gets_a_warning() {
+    let Some(dir) = scenario("complaints", "") else { return };
+    for (key, line, is_warned) in [
+        ("run", "AssertionError", true),
+        ("run", "3 orders are missing", true),
+        ("run", "0 orders are missing", false),
+        ("run", "request failed", false),
+        ("finally", "request failed", true),
+    ] {
+        let out = run(&dir, &format!("test.{key} = 'echo {line}'")).exits(0).out;
+        assert_eq!(
+            out.contains(&format!("`test.{key}` did not fail, but printed: {line}")),
+            is_warned,
+            "{out}"
+        );
+    }
+    let thread = "service.a.command = 'sh -c \"echo Exception in thread w; sleep 99\"'";
+    has(&run(&dir, thread).exits(0).out, &["a-1 stayed up, but printed: Exception in thread w"]);
+}
+
+#[test]
+fn child_that_fails_unnoticed_gets_a_warning() {
+    let Some(dir) = scenario("children", "") else { return };
+    dir.write("bad.py", "raise SystemExit(3)");
+    let piped = "test.finally = 'sh -c \"/usr/bin/python3 -S {here}/bad.py | cat\"'";
+    has(
+        &run(&dir, piped).exits(0).out,
+        &["a process on test failed unnoticed: python3 exited with status 3"],
+    );
+    let behind = "service.a.command = 'sh -c \"/usr/bin/python3 -S {here}/bad.py & sleep 99\"'";
+    has(&run(&dir, behind).exits(0).out, &["a process on a-1 failed unnoticed"]);
+    dir.write(
+        "again.sh",
+        "/usr/bin/python3 -S -c 'raise SystemExit(3)'; grep x /dev/null; /usr/bin/python3 -S -c ''; true",
+    );
+    assert!(!run(&dir, "test.finally = 'sh again.sh'").exits(0).out.contains("unnoticed"));
+}
+
+#[test]
+fn errors_and_missing_answers_without_a_fault_get_a_warning() {
+    let Some(dir) = scenario("error-answers", "") else { return };
+    dir.write("api.py", API);
+    dir.write("get.py", GET);
+    let out = |status: &str, paths: &str| {
+        let api =
+            format!("service.api = {{ command = '/usr/bin/python3 -S api.py {status}', ready.port = 80 }}");
+        run(&dir, &format!("{api}\ntest.finally = '/usr/bin/python3 -S get.py {paths}'")).exits(0).out
+    };
+    has(
+        &out("503", "item health"),
+        &["api-1 answered with errors while no fault was in force: HTTP/1.1 503"],
+    );
+    has(&out("hang", "item item health"), &["api-1 left calls unanswered"]);
+    has(&out("404", "item"), &["api-1 answered with errors"]);
+    for healthy in [out("404", "item health"), out("200", "item health")] {
+        assert!(!healthy.contains("warning     api"), "{healthy}");
+    }
+}
+
+#[test]
+fn server_that_stops_listening_or_quits_gets_a_warning() {
+    let Some(dir) = scenario("not-listening", "") else { return };
+    dir.write("api.py", API);
+    let kill = "fault = [{ kind = 'kill', target = 'a-2', at = '1s', restart-after = '10ms' }]";
+    let stuck = "'sh -c \"mkdir pid || sleep 99; /usr/bin/python3 -S {here}/api.py 200\"'";
+    let keys = format!("{kill}\nservice.a = {{ replicas = 2, command = {stuck} }}");
+    has(&run(&dir, &keys).exits(0).out, &["a-2 did not listen again"]);
+    let quits = "service.a = { command = 'sleep 1', restart = 'on-failure' }";
+    has(&run(&dir, quits).exits(0).out, &["a-1 exited with status 0"]);
+}
+
+#[test]
+fn some_seed_waits_for_a_run_that_is_too_slow() {
+    let Some(dir) = scenario("slow-run", "") else { return };
+    let sweep = |script: &str| {
+        write(&dir, &format!("test = {{ run = 'sh -c \"{script}\"', finally = 'true' }}"));
+        dir.line("sweep s.toml --seeds 0..5")
+    };
+    has(&sweep("sleep 30; exit 1").exits(1).out, &["finding test/run: 1 seed"]);
+    has(&sweep("sleep 30").exits(0).out, &["in 4 of 5 passing runs, `test.run` was stopped before its end"]);
+    assert!(!sweep("sleep 9999").exits(0).out.contains("was stopped"));
+    has(&sweep("sleep 9999 > notes").exits(0).out, &["stopped before it wrote to /data/notes"]);
+}
+
+#[test]
+fn broad_known_finding_shows_what_it_accepts() {
+    let Some(dir) = scenario("broad-known", "") else { return };
+    let sweep = |signature: &str| {
+        let known = format!("[[known]]\nreason = 'It times out.'\nsignature = '{signature}'");
+        write(&dir, &format!("test.first = 'sh -c \"echo error: orders lost; false\"'\n{known}"));
+        dir.line("sweep s.toml --seeds 0..2").exits(3).out
+    };
+    has(&sweep("test/first"), &["is so broad that it may hide others", "status 1: error: orders lost"]);
+    assert!(!sweep("test/first/error: orders lost").contains("so broad"));
+}
