@@ -74,7 +74,7 @@ fn stopped_command(fact: &BasisFact) -> Option<String> {
 fn service(fact: &BasisFact) -> Option<String> {
     match fact {
         BasisFact::Answered(name) => Some(format!("{name} answered")),
-        BasisFact::Up(name) | BasisFact::Uncalled(name) => Some(format!("{name} was up")),
+        BasisFact::Up(name) => Some(format!("{name} was up")),
         BasisFact::Completed(name) => Some(format!("{name} had exited")),
         _ => None,
     }

@@ -47,12 +47,13 @@ fn child_that_fails_unnoticed_gets_a_warning() {
     let Some(dir) = scenario("children", "") else { return };
     dir.write("bad.py", "raise SystemExit(3)");
     let piped = "test.finally = 'sh -c \"/usr/bin/python3 -S {here}/bad.py | cat\"'";
-    has(
-        &run(&dir, piped).exits(0).out,
-        &["a process on test failed unnoticed: python3 exited with status 3"],
-    );
+    has(&run(&dir, piped).exits(0).out, &["a process on test failed unnoticed: bad.py exited with status 3"]);
     let behind = "service.a.command = 'sh -c \"/usr/bin/python3 -S {here}/bad.py & sleep 99\"'";
     has(&run(&dir, behind).exits(0).out, &["a process on a-1 failed unnoticed"]);
+    dir.write("check.sh", "sleep 0.5; exit 4");
+    let lossy =
+        "fault = [{ kind = 'loss', at = '0s', for = '1s' }]\ntest.run = 'sh -c \"sh {here}/check.sh | cat\"'";
+    has(&run(&dir, lossy).exits(0).out, &["failed unnoticed: check.sh exited with status 4"]);
     dir.write(
         "again.sh",
         "/usr/bin/python3 -S -c 'raise SystemExit(3)'; grep x /dev/null; /usr/bin/python3 -S -c ''; true",
@@ -79,6 +80,30 @@ fn errors_and_missing_answers_without_a_fault_get_a_warning() {
     for healthy in [out("404", "item health"), out("200", "item health")] {
         assert!(!healthy.contains("warning     api"), "{healthy}");
     }
+}
+
+#[test]
+fn each_port_must_answer() {
+    let Some(dir) = scenario("ports", "") else { return };
+    let server = r#"
+import socket, time
+tcp, udp = socket.create_server(("", 81)), socket.socket(type=socket.SOCK_DGRAM)
+udp.bind(("", 53))
+udp.sendto(b"hi", udp.recvfrom(9)[1])
+while True: tcp.accept()[0].send(b"hi")"#;
+    let client = r#"
+import socket, time
+udp = socket.socket(type=socket.SOCK_DGRAM)
+for _ in range(5):
+    udp.sendto(b"hi", ("a", 53)); socket.socket().connect_ex(("a", 80)); time.sleep(0.1)
+    socket.create_connection(("a", 81)).recv(2)"#;
+    dir.write("ports.py", server);
+    dir.write("calls.py", client);
+    let keys =
+        "service.a.command = '/usr/bin/python3 -S ports.py'\ntest.run = '/usr/bin/python3 -S calls.py'";
+    let out = run(&dir, keys).exits(0).out;
+    has(&out, &["a-1 left calls unanswered on port 53", "a-1 left calls unanswered on port 80", "a was up"]);
+    assert!(!out.contains("port 81"), "{out}");
 }
 
 #[test]

@@ -93,7 +93,7 @@ pub use files::{DATA, FolderOrders, HERE, MappedFiles, Project, SDK_FILE, SDK_FO
 pub use gap::Gap;
 pub use limits::Excess;
 pub use linux::{LINUX_VERSION, Linux, check_tracing};
-pub use observer::{Observation, Observer, STOP_FAULTS};
+pub use observer::{ChildExit, Observation, Observer, STOP_FAULTS};
 pub use process::Exit;
 pub use scheduler::guest_cpu_time;
 pub use snapshot::MachineSnapshot;

@@ -1,9 +1,11 @@
 //! Signals, stops and ends processes, and tells their parents (signal(7), wait(2)).
 
+use std::time::Duration;
+
 use nix::libc;
 
 use crate::kernel::Kernel;
-use crate::observer::Observation;
+use crate::observer::{ChildExit, Observation};
 use crate::process::{ChildEvent, Exit, INIT, Process};
 use crate::signal::{STOP_SIGNALS, Signal, bit};
 use crate::thread::Thread;
@@ -91,11 +93,17 @@ impl Kernel {
             return;
         }
         process.exit.set(Some(exit));
-        if process.creator != INIT {
-            (self.observer)(Observation::ChildExits {
-                program: &String::from_utf8_lossy(&process.name.borrow()),
+        // A kill may come from outside the machine, where its clock cannot be read.
+        if process.creator != INIT && exit != Exit::Signal(libc::SIGKILL) {
+            let program = &String::from_utf8_lossy(&process.name.borrow()).into_owned();
+            let argument = process.operand.take();
+            let age = Duration::from_nanos(self.now().saturating_sub(process.started));
+            (self.observer)(Observation::ChildExits(ChildExit {
+                program,
+                argument: argument.as_deref(),
+                age,
                 exit,
-            });
+            }));
         }
         for thread in self.threads_of(process) {
             self.futexes.release_robust(&thread);

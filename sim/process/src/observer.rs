@@ -1,6 +1,6 @@
 //! The facts about guests that their owner may collect. Collecting them does not affect a run.
 
-use std::net::{IpAddr, SocketAddr, SocketAddrV4};
+use std::net::{SocketAddr, SocketAddrV4};
 use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
@@ -101,27 +101,36 @@ pub enum Observation<'a> {
         remedy: Option<&'a BusyLoop>,
     },
     /// It begins a connection to this address of the simulated network. `None` for a Unix socket.
-    Connects(Option<IpAddr>),
+    Connects(Option<SocketAddr>),
     /// It sends bytes over TCP or UDP.
     Sends {
         /// The sender's own port.
         port: u16,
         /// The receiver's address in the simulated network.
         to: SocketAddr,
-        /// Whether this may be an answer: a datagram, or bytes on a connection that it has accepted.
-        may_answer: bool,
+        /// Whether it has accepted the connection. `None` for a datagram.
+        is_accepted: Option<bool>,
         /// The content.
         bytes: &'a [u8],
     },
-    /// A process that another guest has started ends.
-    ChildExits {
-        /// The name of its program, as in `/proc/PID/comm`.
-        program: &'a str,
-        /// How it ends.
-        exit: Exit,
-    },
+    /// A process that another guest has started ends, other than by `SIGKILL`.
+    ChildExits(ChildExit<'a>),
     /// It runs [`STOP_FAULTS`](crate::STOP_FAULTS) with this argument.
     QuietRequest(&'a str),
+}
+
+/// The end of a process that another guest has started.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct ChildExit<'a> {
+    /// The name of its program, as in `/proc/PID/comm`.
+    pub program: &'a str,
+    /// The first argument of that program that is no option. `None` if the process is only a copy of its parent.
+    pub argument: Option<&'a str>,
+    /// How long it has lived.
+    pub age: Duration,
+    /// How it ends.
+    pub exit: Exit,
 }
 
 /// Takes the observations of one machine.

@@ -156,6 +156,8 @@ pub(crate) struct Process {
     pub(crate) children_cpu_nanos: Cell<u64>,
     /// Whether it has run `exec`. That resumes the parent of a `vfork`.
     pub(crate) has_new_image: Cell<bool>,
+    /// The first argument of its latest `exec` that is no option, if it has run one.
+    pub(crate) operand: RefCell<Option<String>>,
     pub(crate) is_stopped: Cell<bool>,
     pub(crate) is_subreaper: Cell<bool>,
     /// The signal that it gets when its parent ends, or 0.
@@ -184,6 +186,7 @@ impl Process {
             cpu_nanos: Rc::default(),
             children_cpu_nanos: Cell::new(0),
             has_new_image: Cell::new(false),
+            operand: RefCell::default(),
             is_stopped: Cell::new(false),
             is_subreaper: Cell::new(false),
             parent_death_signal: Cell::new(0),

@@ -100,15 +100,13 @@ impl KnownFinding {
 
     /// Whether it accepts this signature together with failures that have other causes.
     pub(crate) fn is_broad_for(&self, signature: &str) -> bool {
-        let has_more_keys = self.output.is_some()
-            || self.fault.is_some()
-            || self.loss.is_some()
-            || !self.situations.is_empty();
-        // The whole signature of a test names its assertion or its error.
-        let is_of_test =
-            FindingKind::of_check(signature.split('/').next().unwrap_or_default()) == FindingKind::Test;
-        let names_cause = is_of_test && self.signatures.iter().any(|listed| listed == signature);
-        !has_more_keys && !names_cause
+        let check = signature.split('/').next().unwrap_or_default();
+        if FindingKind::of_check(check) == FindingKind::Test {
+            // The whole signature of a test names its assertion or its error. Other lines of its output may be alike.
+            let names_error = self.output.as_ref().is_some_and(|text| signature.contains(text));
+            return !names_error && self.signatures.iter().all(|listed| listed != signature);
+        }
+        self.output.is_none() && self.fault.is_none() && self.loss.is_none() && self.situations.is_empty()
     }
 
     /// Whether it accepts a failed assertion of a Linux program.

@@ -87,7 +87,7 @@ pub enum Caveat {
     },
     /// Some runs had bad input.
     BadInput(BadInputRuns),
-    /// A known finding has nothing but a signature, and so may hide other failures.
+    /// A known finding names no cause, and so may hide other failures.
     BroadKnownFinding {
         /// Its name.
         name: String,
@@ -193,7 +193,7 @@ impl Sweep<'_> {
         for (name, status) in totals.properties.missed() {
             caveats.push(Caveat::PropertyMissed { name: name.to_owned(), status });
         }
-        for (name, (_, example)) in &totals.broadly_known {
+        for ((name, _), (_, example)) in &totals.broadly_known {
             caveats.push(Caveat::BroadKnownFinding { name: name.clone(), example: example.clone() });
         }
         caveats.extend(totals.gaps());

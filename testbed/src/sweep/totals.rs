@@ -64,8 +64,8 @@ pub struct ScenarioTotals<'a> {
     pub basis: Basis,
     /// The findings that are not the first of their seeds.
     further_findings: u64,
-    /// For each known finding with a broad entry: the lowest seed that it has accepted, and that message.
-    pub(super) broadly_known: BTreeMap<String, (Seed, String)>,
+    /// By the name of a broad known finding and a signature that it has accepted: the lowest seed, and its message.
+    pub(super) broadly_known: BTreeMap<(String, String), (Seed, String)>,
     work: &'a Work,
     /// The indexes of the seeds that have a run record.
     recorded: IndexSet,
@@ -305,9 +305,12 @@ impl<'a> Sweep<'a> {
         {
             known.runs += 1;
             known.first = Some(known.first.map_or(record.seed(), |first| first.min(record.seed())));
-            if record.signature().is_some_and(|signature| known.finding.is_broad_for(signature)) {
+            if let Some(signature) = record.signature().filter(|it| known.finding.is_broad_for(it)) {
                 let example = (record.seed(), record.summary().message);
-                let lowest = totals.broadly_known.entry(name.clone()).or_insert_with(|| example.clone());
+                let lowest = totals
+                    .broadly_known
+                    .entry((name.clone(), signature.clone()))
+                    .or_insert_with(|| example.clone());
                 *lowest = example.min(lowest.clone());
             }
         }

@@ -15,6 +15,10 @@ use crate::observer::{Observation, STOP_FAULTS};
 use crate::process::{Exit, TimerKey};
 use crate::thread::Thread;
 
+/// An observer gets only the start of a longer argument.
+const ARGUMENT_BYTES_MAX: usize = 256;
+const OPTIONS_MAX: usize = 8;
+
 impl Call<'_> {
     pub(super) fn exec(
         &self,
@@ -26,9 +30,12 @@ impl Call<'_> {
         let kernel = self.kernel;
         let entry = self.resolve_strictly(path, flags)?;
         if entry.path() == Path::new(STOP_FAULTS) {
-            return self.ask_for_quiet(arguments);
+            // This stands in for the program, which so needs no shell or library of the image.
+            (kernel.observer)(Observation::QuietRequest(&self.argument(arguments, 1).unwrap_or_default()));
+            return self.exit_process(0);
         }
         let executable = self.caller().executable(entry, &self.path_of_program(path)?)?;
+        self.thread.process.operand.replace(Some(self.operand(arguments).unwrap_or_default()));
         let mask = self.tracee.blocked_signals();
         let first = self.end_other_threads();
         let started =
@@ -57,12 +64,17 @@ impl Call<'_> {
         Ok(0)
     }
 
-    /// Stands in for [`STOP_FAULTS`]. So it needs no shell or library of the image.
-    fn ask_for_quiet(&self, arguments: Ptr<u64>) -> Reply {
-        let first: u64 = self.tracee.load(arguments.field(size_of::<u64>()))?;
-        let seconds = if first == 0 { OsString::new() } else { self.text(Ptr::new(first))? };
-        (self.kernel.observer)(Observation::QuietRequest(&seconds.to_string_lossy()));
-        self.exit_process(0)
+    /// Reads an argument for an observer, so that it is no part of the call.
+    fn argument(&self, arguments: Ptr<u64>, index: usize) -> Option<String> {
+        let address: u64 = self.tracee.load(arguments.field(index * size_of::<u64>())).ok()?;
+        let bytes = (address != 0).then(|| self.tracee.read_some(address, ARGUMENT_BYTES_MAX))?;
+        Some(String::from_utf8_lossy(bytes.split(|byte| *byte == 0).next()?).into_owned())
+    }
+
+    /// The first argument that is no option.
+    fn operand(&self, arguments: Ptr<u64>) -> Option<String> {
+        let words = (0..OPTIONS_MAX).map_while(|index| self.argument(arguments, index));
+        words.skip(1).find(|word| !word.starts_with('-'))
     }
 
     /// The path that the interpreter of a script gets (execveat(2)).

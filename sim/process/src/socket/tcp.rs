@@ -84,7 +84,7 @@ impl TcpSocket {
     fn begin_connecting(&self, name: &SocketName, caller: &Caller<'_>) -> nix::Result<()> {
         let route = self.endpoint.route(name, &self.common.options)?;
         self.endpoint.connect(route, &self.common.options)?;
-        (caller.kernel.observer)(Observation::Connects(Some(route.destination.ip())));
+        (caller.kernel.observer)(Observation::Connects(Some(route.destination)));
         let local = self.endpoint.local.get();
         let socket = Weak::clone(&self.me);
         let task = Task::spawn(async move {
@@ -240,7 +240,7 @@ impl Socket for TcpSocket {
             (caller.kernel.observer)(Observation::Sends {
                 port,
                 to,
-                may_answer: self.is_accepted.get(),
+                is_accepted: Some(self.is_accepted.get()),
                 bytes,
             });
         }

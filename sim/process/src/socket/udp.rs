@@ -146,7 +146,7 @@ impl Socket for UdpSocket {
             return Err(Errno::EPIPE);
         }
         let to = route.destination;
-        (caller.kernel.observer)(Observation::Sends { port: local.port(), to, may_answer: true, bytes });
+        (caller.kernel.observer)(Observation::Sends { port: local.port(), to, is_accepted: None, bytes });
         simulated
             .send_from(SocketAddr::new(route.source, local.port()), route.destination, bytes)
             .map_err(errno)

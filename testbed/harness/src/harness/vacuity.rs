@@ -68,7 +68,7 @@ pub(super) fn unanswered_nodes(spec: &RunSpec, records: &Records, damaged: &[Nod
         !**has_answered && !silent.contains(node) && !damaged.contains(node)
     };
     let nodes = records.written.final_answers.iter().filter(is_unanswered);
-    nodes.map(|(node, _)| BasisFact::Unanswered(spec.node_names().of(*node))).collect()
+    nodes.map(|(node, _)| BasisFact::Unanswered(spec.node_names().of(*node), None)).collect()
 }
 
 pub(super) fn warnings(spec: &RunSpec, records: &Records, fired: &[FiredFault]) -> BTreeSet<RunWarning> {

@@ -38,7 +38,7 @@ pub enum BasisFact {
     Answered(String),
     /// It is a server, and nothing called it after the faults.
     Uncalled(String),
-    /// It was up at the end, and is no server.
+    /// It was up at the end, and no more is known.
     Up(String),
     /// It has done its work, and exited.
     Completed(String),
@@ -46,8 +46,8 @@ pub enum BasisFact {
     Listened(String),
     /// It has answered another machine at some time.
     Used(String),
-    /// This node was called while no fault was in force, and did not answer.
-    Unanswered(String),
+    /// This node was called while no fault was in force, and did not answer. The number is the port.
+    Unanswered(String, Option<u16>),
     /// This node answered with errors while no fault was in force. The detail is one of them.
     AnsweredErrors(String),
     /// This node has not listened again since its restart.
@@ -233,7 +233,7 @@ impl Basis {
             BasisFact::ChildFailed(name) => RunWarning::FailedChild(name.clone(), detail()),
             BasisFact::WritesFailed => RunWarning::FailedWrites,
             BasisFact::Hung(name) => RunWarning::HungCommand(name.clone()),
-            BasisFact::Unanswered(name) => RunWarning::NoAnswer(name.clone()),
+            BasisFact::Unanswered(name, port) => RunWarning::NoAnswer(name.clone(), *port),
             // An unused service has a warning of its own.
             BasisFact::Uncalled(name) if !is_unused(name) => RunWarning::UncalledService(name.clone()),
             BasisFact::Listened(name) if is_unused(name) => RunWarning::UnusedService(name.clone()),

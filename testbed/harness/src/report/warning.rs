@@ -49,8 +49,8 @@ pub enum RunWarning {
     FailedChild(String, String),
     /// The clients' last writes all failed, long after the last fault.
     FailedWrites,
-    /// This node was called while no fault was in force, and did not answer.
-    NoAnswer(String),
+    /// This node was called while no fault was in force, and did not answer. The number is the port.
+    NoAnswer(String, Option<u16>),
     /// This server was not called after the faults.
     UncalledService(String),
     /// This server never answered another machine.
@@ -83,7 +83,7 @@ impl RunWarning {
                 .into(),
             Self::StoppedCommand(name) => {
                 sentence!(
-                    "`{name}` was stopped before its end, so its checks did not run; lengthen `budget.time`"
+                    "`{name}` was stopped before its end, so its exit was not checked; lengthen `budget.time`"
                 )
             }
             Self::IgnoredComplaint(name, line) => {
@@ -109,7 +109,12 @@ impl RunWarning {
                 sentence!("a process on {name} failed unnoticed: {how}", how = Sentence::quote(how))
             }
             Self::FailedWrites => "the clients' writes still failed long after the last fault".into(),
-            Self::NoAnswer(name) => sentence!("{name} left calls unanswered while no fault was in force"),
+            Self::NoAnswer(name, Some(port)) => {
+                sentence!("{name} left calls unanswered on port {port}, while no fault was in force")
+            }
+            Self::NoAnswer(name, None) => {
+                sentence!("{name} left calls unanswered while no fault was in force")
+            }
             Self::UncalledService(name) => {
                 sentence!("nothing checked that {name} answers after the faults; call it in `test.finally`")
             }

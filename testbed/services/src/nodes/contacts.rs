@@ -7,6 +7,8 @@ use std::time::Duration;
 use contract::{Address, NodeId, Time};
 use program::ip_of;
 
+use super::lifecycle::Lifecycle;
+
 /// A request that waits this long has no answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_millis(500);
 /// The starts of HTTP's requests (RFC 9112, section 3).
@@ -19,20 +21,23 @@ const REDIS_REFUSALS: [&str; 7] =
 pub(crate) struct ContactLog {
     /// The latest connection or message from one machine to another.
     links: BTreeMap<(IpAddr, IpAddr), Time>,
-    servers: BTreeMap<IpAddr, ServerContacts>,
+    servers: BTreeMap<SocketAddr, ServerContacts>,
     /// The machines that have begun a connection.
     callers: BTreeSet<Address>,
     /// The times of the HTTP requests without an answer so far, by their servers and their clients' sockets.
-    open_requests: BTreeMap<(IpAddr, SocketAddr), Time>,
+    open_requests: BTreeMap<(SocketAddr, SocketAddr), Time>,
 }
 
-/// The contacts of one machine as a server.
+/// The contacts of one port as a server.
 #[derive(Clone, Default)]
 pub(crate) struct ServerContacts {
-    /// The latest connection from another machine.
+    /// Whether its calls are datagrams, which need not expect an answer.
+    pub(crate) takes_datagrams: bool,
+    /// The latest connection or datagram from another machine.
     pub(crate) last_call: Option<Time>,
     /// The latest answer, to any machine or to a probe.
     pub(crate) last_answer: Option<Time>,
+    /// The calls since then, at times when no fault was in force.
     pub(crate) calls_since_answer: u64,
     pub(crate) has_answered_others: bool,
     /// The HTTP requests that it got in calm times, and did not answer.
@@ -53,9 +58,23 @@ pub(super) struct Sending<'a> {
     pub(super) port: u16,
     pub(super) to: SocketAddr,
     pub(super) bytes: &'a [u8],
-    pub(super) now: Time,
+    pub(super) moment: Moment,
+}
+
+/// A time, and the state of the faults.
+#[derive(Clone, Copy)]
+pub(super) struct Moment {
+    now: Time,
+    is_healed: bool,
     /// Whether no fault could explain an error, or a missing answer.
-    pub(super) is_calm: bool,
+    is_calm: bool,
+}
+
+impl Moment {
+    pub(super) fn of(lifecycle: &Lifecycle) -> Self {
+        let now = lifecycle.control.now();
+        Self { now, is_healed: now >= lifecycle.healed_at(), is_calm: lifecycle.is_calm(now) }
+    }
 }
 
 /// The meaning of an answer's first bytes.
@@ -84,12 +103,16 @@ fn reply_of(bytes: &[u8]) -> Option<Reply<'_>> {
     })
 }
 
+fn is_http_request(bytes: &[u8]) -> bool {
+    HTTP_REQUESTS.iter().any(|start| bytes.starts_with(start.as_bytes()))
+}
+
 fn is_other_machine(from: Address, to: IpAddr) -> bool {
     !to.is_loopback() && to != ip_of(from)
 }
 
 impl ServerContacts {
-    fn note_reply(&mut self, reply: Reply<'_>, Sending { now, is_calm, .. }: &Sending<'_>) {
+    fn note_reply(&mut self, reply: Reply<'_>, Moment { now, is_calm, .. }: Moment) {
         let error = match reply {
             Reply::Error(text) => text,
             Reply::Rejection(text) if !self.has_succeeded => {
@@ -102,56 +125,62 @@ impl ServerContacts {
                 return;
             }
         };
-        self.last_error = Some((error.to_owned(), *now));
+        self.last_error = Some((error.to_owned(), now));
         self.has_succeeded_since = false;
-        self.calm_errors += u64::from(*is_calm);
+        self.calm_errors += u64::from(is_calm);
     }
 }
 
 impl ContactLog {
     /// `to` is `None` for a Unix socket.
-    pub(super) fn connect(&mut self, from: Address, to: Option<IpAddr>, now: Time) {
+    pub(super) fn connect(&mut self, from: Address, to: Option<SocketAddr>, moment: Moment) {
         self.callers.insert(from);
-        let Some(to) = to.filter(|to| is_other_machine(from, *to)) else { return };
-        self.links.insert((ip_of(from), to), now);
+        if let Some(to) = to.filter(|to| is_other_machine(from, to.ip())) {
+            self.links.insert((ip_of(from), to.ip()), moment.now);
+            self.call(to, moment);
+        }
+    }
+
+    fn call(&mut self, to: SocketAddr, moment: Moment) -> &mut ServerContacts {
         let server = self.servers.entry(to).or_default();
-        server.last_call = Some(now);
-        server.calls_since_answer += 1;
+        server.last_call = Some(moment.now);
+        server.calls_since_answer += u64::from(moment.is_healed);
+        server
     }
 
-    /// Takes bytes on a connection that their sender has begun.
-    pub(super) fn request(&mut self, sending: &Sending<'_>) {
-        let Sending { from, port, to, bytes, now, is_calm } = *sending;
-        if !is_other_machine(from, to.ip()) {
-            return;
+    /// `is_accepted` says whether the sender has accepted the connection. It is `None` for a datagram.
+    pub(super) fn send(&mut self, sending: &Sending<'_>, is_accepted: Option<bool>) {
+        let Sending { from, port, to, bytes, moment } = *sending;
+        let own = SocketAddr::new(ip_of(from), port);
+        let is_remote = is_other_machine(from, to.ip());
+        if is_remote {
+            self.links.insert((own.ip(), to.ip()), moment.now);
         }
-        self.links.insert((ip_of(from), to.ip()), now);
-        if is_calm && HTTP_REQUESTS.iter().any(|start| bytes.starts_with(start.as_bytes())) {
-            self.open_requests.insert((to.ip(), SocketAddr::new(ip_of(from), port)), now);
-        }
-    }
-
-    pub(super) fn answer(&mut self, sending: &Sending<'_>) {
-        let Sending { from, to, bytes, now, .. } = *sending;
-        let server = self.servers.entry(ip_of(from)).or_default();
-        server.last_answer = Some(now);
-        server.calls_since_answer = 0;
-        if !is_other_machine(from, to.ip()) {
-            return;
-        }
-        self.links.insert((ip_of(from), to.ip()), now);
-        self.open_requests.remove(&(ip_of(from), to));
-        server.has_answered_others = true;
-        if let Some(reply) = reply_of(bytes) {
-            server.note_reply(reply, sending);
+        // Of two ports that exchange datagrams, the one that got the first is the server.
+        let is_answer =
+            is_accepted.unwrap_or_else(|| self.servers.get(&own).is_some_and(|it| it.takes_datagrams));
+        if is_answer {
+            let server = self.servers.entry(own).or_default();
+            server.last_answer = Some(moment.now);
+            server.calls_since_answer = 0;
+            server.has_answered_others |= is_remote;
+            if let Some(reply) = reply_of(bytes).filter(|_| is_remote) {
+                server.note_reply(reply, moment);
+            }
+            self.open_requests.remove(&(own, to));
+        } else if is_remote && is_accepted.is_none() {
+            self.call(to, moment).takes_datagrams = true;
+        } else if is_remote && moment.is_calm && is_http_request(bytes) {
+            self.open_requests.insert((to, own), moment.now);
         }
     }
 
     /// A server could not answer the calls that came before it listened.
-    pub(super) fn listen(&mut self, server: Address) {
-        let server = self.servers.entry(ip_of(server)).or_default();
-        server.last_call = None;
-        server.calls_since_answer = 0;
+    pub(super) fn listen(&mut self, server: Address, port: u16) {
+        if let Some(server) = self.servers.get_mut(&SocketAddr::new(ip_of(server), port)) {
+            server.last_call = None;
+            server.calls_since_answer = 0;
+        }
     }
 
     /// Counts the requests that have waited too long. A fault that strikes now excuses the others.
@@ -166,8 +195,11 @@ impl ContactLog {
         self.callers.contains(&node.into())
     }
 
-    pub(crate) fn of_server(&self, node: NodeId) -> ServerContacts {
-        self.servers.get(&ip_of(node.into())).cloned().unwrap_or_default()
+    /// The ports of a node that were called, or have answered.
+    pub(crate) fn ports_of(&self, node: NodeId) -> impl Iterator<Item = (u16, &ServerContacts)> {
+        let ip = ip_of(node.into());
+        let ports = self.servers.range(SocketAddr::new(ip, 0)..=SocketAddr::new(ip, u16::MAX));
+        ports.map(|(address, server)| (address.port(), server))
     }
 
     /// The two ends of each link that was in use at some time from `start` on.

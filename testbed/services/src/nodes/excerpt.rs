@@ -46,7 +46,7 @@ struct Line {
     is_since_start: bool,
 }
 
-pub(crate) fn looks_like_error(line: &str) -> bool {
+fn looks_like_error(line: &str) -> bool {
     let line = line.to_ascii_lowercase();
     // An indented line belongs to a stack trace or to a page of help.
     !line.starts_with(' ') && ERROR_WORDS.iter().any(|word| line.contains(word))

@@ -8,13 +8,15 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use contract::{Address, NodeId};
-use process::{Child, Command, Excess, Exit, Gap, Linux, MappedFiles, Observation, STOP_FAULTS, StartError};
+use process::{
+    Child, ChildExit, Command, Excess, Exit, Gap, Linux, MappedFiles, Observation, STOP_FAULTS, StartError,
+};
 use program::time::{sleep, timeout};
 use program::{Node, spawn};
 use serde_json::{Map, Value};
 
 use super::certificates;
-use super::contacts::Sending;
+use super::contacts::{Moment, Sending};
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
 use super::expansion::Expander;
@@ -23,12 +25,11 @@ use super::lifecycle::Phase;
 use super::quiet;
 use super::records::RecordBuffers;
 use super::stalls::NewStall;
-use super::symptoms::Complaints;
+use super::symptoms::{ChildOwner, Complaints};
 use harness::nemesis::Wake;
 use harness::report::limit::{Exceeded, GuestResource};
 use harness::report::{Ending, lasting};
 
-const SIGKILL: i32 = 9;
 /// A longer line of output counts as several.
 const LINE_BYTES_MAX: usize = 32 << 10;
 /// The size of the longest answer to an operation. It bounds the memory that a wrong server can take.
@@ -330,7 +331,7 @@ fn observe(
         Observation::Listens(address) => {
             deployment.node(node).listening.insert(address);
             deployment.lifecycle.status(node).lives.listen();
-            deployment.contacts.borrow_mut().listen(machine);
+            deployment.contacts.borrow_mut().listen(machine, address.port());
         }
         Observation::HostPath(path) => _ = deployment.report.borrow_mut().host_paths.insert(path.to_owned()),
         Observation::UnsupportedCall(name) => {
@@ -355,19 +356,15 @@ fn observe(
             });
         }
         Observation::Connects(to) => {
-            deployment.contacts.borrow_mut().connect(machine, to, deployment.control.now())
+            deployment.contacts.borrow_mut().connect(machine, to, Moment::of(&deployment.lifecycle))
         }
-        Observation::Sends { port, to, may_answer, bytes } => {
-            let now = deployment.control.now();
+        Observation::Sends { port, to, is_accepted, bytes } => {
             let sending =
-                Sending { from: machine, port, to, bytes, now, is_calm: deployment.lifecycle.is_calm(now) };
-            let contacts = &mut *deployment.contacts.borrow_mut();
-            if may_answer { contacts.answer(&sending) } else { contacts.request(&sending) }
+                Sending { from: machine, port, to, bytes, moment: Moment::of(&deployment.lifecycle) };
+            deployment.contacts.borrow_mut().send(&sending, is_accepted);
         }
-        // A kill may come from Seedbed itself, while it changes the node's state.
-        Observation::ChildExits { exit: Exit::Signal(SIGKILL), .. } => {}
-        Observation::ChildExits { program, exit } if machine == node.into() => {
-            record_child_exit(deployment, node, program, exit)
+        Observation::ChildExits(child) if machine == node.into() => {
+            record_child_exit(deployment, node, &child)
         }
         Observation::QuietRequest(seconds) => deployment.quiet.request(machine, seconds),
         Observation::Progress => deployment.control.alert(),
@@ -375,15 +372,22 @@ fn observe(
     }
 }
 
-fn record_child_exit(deployment: &Deployment, node: NodeId, program: &str, exit: Exit) {
+fn record_child_exit(deployment: &Deployment, node: NodeId, child: &ChildExit<'_>) {
     let Deployment { lifecycle, expander, control, .. } = deployment;
-    let is_of_test = expander.commands.test_on(node).is_some() || expander.service(node).rules.has_templates;
-    // A test's children are mostly single requests. A service's are mostly workers, which must survive the faults.
-    let is_amid_faults = is_of_test && lifecycle.phase() == Phase::Load && !lifecycle.is_calm(control.now());
-    let is_stopping = lifecycle.status(node).is_stopping;
+    let now = control.now();
+    let owner = if expander.commands.test_on(node).is_none() && !expander.service(node).rules.has_templates {
+        ChildOwner::Service
+    } else if lifecycle.phase() == Phase::Load && !lifecycle.is_calm(now) {
+        ChildOwner::TestAmidFaults
+    } else {
+        ChildOwner::TestInCalm
+    };
     let state = &mut *deployment.node(node);
-    let is_excused = is_amid_faults || is_stopping || state.disk_errors > 0;
-    state.child_failures.note(program, exit, is_excused);
+    // A program may give up on a failing disk, or end its children in any way when it stops.
+    let is_excused = state.disk_errors > 0 || lifecycle.status(node).is_stopping;
+    if !is_excused || child.exit == Exit::Status(0) {
+        state.child_failures.note(child, owner, now);
+    }
 }
 
 fn record_gap(deployment: &Deployment, machine: Address, gap: &Gap) {

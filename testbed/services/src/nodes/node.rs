@@ -205,7 +205,10 @@ impl<'a> Boot<'a> {
             }
             match (ended.process.on_exit, exit) {
                 (ExitPolicy::MaySucceed | ExitPolicy::RestartOnFailure, Exit::Status(0)) => {
-                    self.deployment.lifecycle.status(self.node).has_completed = true;
+                    let status = &mut self.deployment.lifecycle.status(self.node);
+                    status.has_completed = true;
+                    status.lives.has_completed_start_up |=
+                        self.deployment.lifecycle.phase() == Phase::StartUp;
                 }
                 (ExitPolicy::RestartOnFailure | ExitPolicy::RestartAlways, _) => {
                     self.restart(&ended, exit).await

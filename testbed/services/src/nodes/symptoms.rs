@@ -4,9 +4,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
+use std::time::Duration;
 
+use contract::Time;
 use harness::text::shown;
-use process::Exit;
+use process::{ChildExit, Exit};
 use regex_lite::Regex;
 
 /// A runtime prints these for a failed assertion, or for a thread or a task that has died.
@@ -20,8 +22,11 @@ const DEATHS: [&str; 8] = [
     "panicked at",
     "segmentation fault",
 ];
-/// A check prints these when it finds wrong data.
-const VERDICTS: [&str; 15] = [
+/// A check prints these when it finds wrong data, or does not run.
+const VERDICTS: [&str; 18] = [
+    "skipped",
+    "no tests",
+    "ran 0 tests",
     "not ok",
     "mismatch",
     "lost",
@@ -39,7 +44,7 @@ const VERDICTS: [&str; 15] = [
     "bug:",
 ];
 /// Faults explain these, so they count only in a command that runs without any.
-const ERRORS: [&str; 17] = [
+const ERRORS: [&str; 15] = [
     "error",
     "fail",
     "exception",
@@ -55,37 +60,22 @@ const ERRORS: [&str; 17] = [
     "gave up",
     "giving up",
     "skip",
-    "no tests",
-    "ran 0 tests",
 ];
 /// A line with one of these is about a single request.
 const NETWORK_WORDS: [&str; 6] = ["connection", "timeout", "timed out", "unreachable", "eof", "retry"];
 
 /// Scripts ask these programs questions, so a status other than 0 is only an answer.
-const QUERIES: [&str; 22] = [
-    "sh",
-    "bash",
-    "dash",
-    "test",
-    "[",
-    "false",
-    "grep",
-    "egrep",
-    "pgrep",
-    "pkill",
-    "kill",
-    "which",
-    "expr",
-    "ls",
-    "cat",
-    "rm",
-    "mkdir",
-    "id",
-    "getent",
-    "stat",
-    "timeout",
-    "pg_isready",
+const QUERIES: [&str; 17] = [
+    "test", "[", "false", "grep", "egrep", "pgrep", "pkill", "kill", "which", "expr", "ls", "cat", "rm",
+    "mkdir", "id", "getent", "stat",
 ];
+const SHELLS: [&str; 4] = ["sh", "ash", "bash", "dash"];
+/// The first argument of these names a script. A version may follow their names.
+const INTERPRETERS: [&str; 4] = ["python", "node", "ruby", "perl"];
+/// A process that lives this long is no single step of a script.
+const WORKER_AGE_MIN: Duration = Duration::from_secs(1);
+/// A command that only passes on output ends within this time of its last child.
+const LAST_STEP_MAX: Duration = Duration::from_millis(50);
 /// The signals with which programs end each other: HUP, INT, QUIT, KILL, PIPE and TERM (signal(7)).
 const STOP_SIGNALS: [i32; 6] = [1, 2, 3, 9, 13, 15];
 
@@ -142,28 +132,87 @@ impl Complaints {
     }
 }
 
-/// The programs of one node whose latest child process has failed.
+/// The failures of one node's child processes, by the names of their scripts or programs.
 #[derive(Default)]
-pub(crate) struct ChildFailures(BTreeMap<String, Exit>);
+pub(crate) struct ChildFailures {
+    failures: BTreeMap<String, ChildFailure>,
+    /// The latest failure of a test's script amid faults.
+    excused_script: Option<(String, ChildFailure)>,
+}
+
+#[derive(Clone, Copy)]
+struct ChildFailure {
+    exit: Exit,
+    at: Time,
+    /// Whether a later success of the same name makes it a mere attempt.
+    may_be_retried: bool,
+}
+
+/// The circumstances of a child's exit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ChildOwner {
+    /// Its children are mostly workers, which must survive the faults.
+    Service,
+    /// Its children are mostly single requests, which a fault may fail.
+    TestAmidFaults,
+    TestInCalm,
+}
+
+/// The name of the script that a process has run, if its program is an interpreter.
+fn script_of<'a>(child: &ChildExit<'a>) -> Option<&'a str> {
+    let is_interpreter =
+        SHELLS.contains(&child.program) || INTERPRETERS.iter().any(|it| child.program.starts_with(it));
+    // The text of a program follows `-c` or `-e`.
+    let is_path = |word: &&str| !word.is_empty() && !word.contains([' ', '\n', '(']);
+    let path = child.argument.filter(|word| is_interpreter && is_path(word))?;
+    path.rsplit('/').next()
+}
+
+fn is_failure(child: &ChildExit<'_>) -> bool {
+    let is_stop = |signal| STOP_SIGNALS.contains(&signal);
+    // A shell forks for each condition in parentheses, and `system` starts one for each query.
+    let is_step_of_shell =
+        SHELLS.contains(&child.program) && script_of(child).is_none() && child.age < WORKER_AGE_MIN;
+    match child.exit {
+        Exit::Status(0) => false,
+        // A shell reports a signal as 128 and its number.
+        Exit::Status(status) => {
+            !is_stop(i32::from(status) - 128) && !is_step_of_shell && !QUERIES.contains(&child.program)
+        }
+        Exit::Signal(signal) => !is_stop(signal),
+        _ => true,
+    }
+}
 
 impl ChildFailures {
-    /// `is_excused` says whether a fault explains a failure.
-    pub(super) fn note(&mut self, program: &str, exit: Exit, is_excused: bool) {
-        let is_stop = |signal| STOP_SIGNALS.contains(&signal);
-        match exit {
-            // A loop has tried again, with success.
-            Exit::Status(0) => _ = self.0.remove(program),
-            Exit::Signal(signal) if is_stop(signal) => {}
-            // A shell reports a signal as 128 and its number.
-            Exit::Status(status) if is_stop(i32::from(status) - 128) || QUERIES.contains(&program) => {}
-            _ if is_excused => {}
-            _ => _ = self.0.insert(program.to_owned(), exit),
+    pub(super) fn note(&mut self, child: &ChildExit<'_>, owner: ChildOwner, at: Time) {
+        let script = script_of(child);
+        let name = script.unwrap_or(child.program);
+        if child.exit == Exit::Status(0) && self.failures.get(name).is_some_and(|it| it.may_be_retried) {
+            self.failures.remove(name);
         }
+        if !is_failure(child) {
+            return;
+        }
+        let is_worker = owner == ChildOwner::Service && script.is_some() && child.age >= WORKER_AGE_MIN;
+        let has_crashed = matches!(child.exit, Exit::Signal(_));
+        let failure = ChildFailure { exit: child.exit, at, may_be_retried: !is_worker && !has_crashed };
+        if owner != ChildOwner::TestAmidFaults || has_crashed {
+            self.failures.insert(name.to_owned(), failure);
+        } else if script.is_some() {
+            self.excused_script = Some((name.to_owned(), failure));
+        }
+    }
+
+    /// A test's command has passed. If a script failed just before, a pipe or `|| true` has hidden the verdict.
+    pub(crate) fn note_pass(&mut self, now: Time) {
+        let last = self.excused_script.take().filter(|(_, failure)| now.since(failure.at) <= LAST_STEP_MAX);
+        self.failures.extend(last);
     }
 
     /// One of them, in words.
     pub(crate) fn example(&self) -> Option<String> {
-        self.0.first_key_value().map(|(program, exit)| format!("{} {exit}", shown(program)))
+        self.failures.first_key_value().map(|(name, failure)| format!("{} {}", shown(name), failure.exit))
     }
 }
 

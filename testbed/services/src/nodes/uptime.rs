@@ -27,6 +27,8 @@ pub(crate) struct Lives {
     pub(crate) has_failed: bool,
     /// The number of such exits with the status 0, after the start-up.
     pub(super) successes: u32,
+    /// Whether its process has exited with status 0 during the start-up, as it may.
+    pub(crate) has_completed_start_up: bool,
     pub(crate) has_ever_listened: bool,
     is_listening: bool,
     /// Whether the node is damaged, and has had its time to recover.

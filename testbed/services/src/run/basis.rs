@@ -8,7 +8,6 @@ use contract::{NodeId, Time};
 use harness::RunSpec;
 use harness::history::records::Records;
 use harness::report::{Basis, BasisFact, FiredFault};
-use harness::spec::ExitPolicy;
 use harness::spec::plan::{Action, Kind, Limits, Target, Targets, is_of_swarm, origin};
 use harness::text::shown;
 use program::ip_of;
@@ -16,7 +15,6 @@ use program::ip_of;
 use crate::model::{Service, has_patterns};
 use crate::nodes::contacts::ServerContacts;
 use crate::nodes::deployment::Deployment;
-use crate::nodes::excerpt::looks_like_error;
 use crate::suite::Suite;
 
 /// So many errors, or calls without an answer, are no accident.
@@ -76,9 +74,12 @@ impl BasisReader {
 
     /// Without a start-up there is no recovery either, and only the clients tell whether a node works.
     fn of_services(&self) -> Vec<BasisFact> {
-        let Deployment { expander, lifecycle, contacts, .. } = &*self.deployment;
+        let Deployment { expander, lifecycle, .. } = &*self.deployment;
         if lifecycle.recovery_start.get().is_none() {
-            return Vec::new();
+            return expander
+                .nodes()
+                .flat_map(|node| self.of_use(&expander.names.of(node), &[node]))
+                .collect();
         }
         let mut services = BTreeMap::<&String, Vec<NodeId>>::new();
         for node in expander.nodes().filter(|node| expander.commands.test_on(*node).is_none()) {
@@ -86,49 +87,58 @@ impl BasisReader {
         }
         let mut facts = Vec::new();
         for (name, mut nodes) in services {
-            let service = expander.service(nodes[0]);
-            let is_server = nodes.iter().any(|node| !self.deployment.node(*node).listening.is_empty());
-            // The commands of a template run on the service's own machine.
-            let is_used = service.rules.has_templates
-                || nodes.iter().any(|node| contacts.borrow().of_server(*node).has_answered_others);
             // A job may listen while it works.
-            let is_done = nodes.iter().all(|node| lifecycle.status(*node).has_completed);
-            if is_server && !is_done {
-                facts.push(BasisFact::Listened(name.clone()));
-                facts.extend(is_used.then(|| BasisFact::Used(name.clone())));
-            }
-            nodes.retain(|node| !self.is_written_off(*node));
-            if is_done {
+            if nodes.iter().all(|node| lifecycle.status(*node).has_completed) {
                 facts.push(BasisFact::Completed(name.clone()));
-            } else if !nodes.is_empty() {
-                facts.push(if is_server {
-                    self.end_of_server(service, &nodes)
-                } else {
-                    BasisFact::Up(name.clone())
-                });
+                continue;
+            }
+            facts.extend(self.of_use(name, &nodes));
+            nodes.retain(|node| !self.is_written_off(*node));
+            if !nodes.is_empty() {
+                facts.extend(self.end_of_service(expander.service(nodes[0]), &nodes));
             }
         }
         facts
     }
 
+    /// Whether some nodes are servers, and whether any has served another machine.
+    fn of_use(&self, name: &str, nodes: &[NodeId]) -> Vec<BasisFact> {
+        let Deployment { contacts, expander, .. } = &*self.deployment;
+        let contacts = contacts.borrow();
+        let has_listened = nodes.iter().any(|node| !self.deployment.node(*node).listening.is_empty());
+        let has_answered =
+            nodes.iter().flat_map(|node| contacts.ports_of(*node)).any(|(_, it)| it.has_answered_others);
+        // The commands of a template run on the service's own machine, and so does a program that answers lines.
+        let has_own_callers = expander.service(nodes[0]).rules.has_templates
+            || self.has_setup
+            || self.has_clients()
+                && !expander.commands.client.speaks.has_port()
+                && expander.commands.client.command.is_none();
+        let listened = has_listened.then(|| BasisFact::Listened(name.to_owned()));
+        let used = (has_answered || has_own_callers).then(|| BasisFact::Used(name.to_owned()));
+        listened.into_iter().chain(used).collect()
+    }
+
     /// One replica's answer suffices, because a test may know only the service's name.
-    fn end_of_server(&self, service: &Service, nodes: &[NodeId]) -> BasisFact {
+    fn end_of_service(&self, service: &Service, nodes: &[NodeId]) -> Vec<BasisFact> {
         let Deployment { lifecycle, contacts, .. } = &*self.deployment;
-        let name = service.name.clone();
-        let replicas = Vec::from_iter(nodes.iter().map(|node| contacts.borrow().of_server(*node)));
-        let healed = Some(lifecycle.healed_at());
+        let name = || service.name.clone();
+        let contacts = contacts.borrow();
+        let ports =
+            Vec::from_iter(nodes.iter().flat_map(|node| contacts.ports_of(*node)).map(|(_, port)| port));
+        let is_server = ports.iter().any(|port| port.has_answered_others)
+            || nodes.iter().any(|node| !self.deployment.node(*node).listening.is_empty());
+        let is_flawed = ports.iter().any(|port| self.is_silent(port) || self.lasting_error(port).is_some());
         // A probe's command may use a Unix socket, whose answers are not recorded.
         let has_command = service.rules.ready.command.is_some() || service.rules.healthy.command.is_some();
-        let is_flawed =
-            |replica: &ServerContacts| self.is_silent(replica) || self.lasting_error(replica).is_some();
-        if replicas.iter().all(is_flawed) {
-            BasisFact::Up(name)
-        } else if has_command || replicas.iter().any(|replica| replica.last_answer >= healed) {
-            BasisFact::Answered(name)
+        if !is_server || is_flawed {
+            vec![BasisFact::Up(name())]
+        } else if has_command || ports.iter().any(|port| port.last_answer >= Some(lifecycle.healed_at())) {
+            vec![BasisFact::Answered(name())]
         } else if lifecycle.has_fault_struck() {
-            BasisFact::Uncalled(name)
+            vec![BasisFact::Up(name()), BasisFact::Uncalled(name())]
         } else {
-            BasisFact::Up(name)
+            vec![BasisFact::Up(name())]
         }
     }
 
@@ -136,8 +146,12 @@ impl BasisReader {
     fn is_silent(&self, server: &ServerContacts) -> bool {
         let lifecycle = &self.deployment.lifecycle;
         let healed = Some(lifecycle.healed_at());
-        let is_called_at_end =
-            lifecycle.recovery_start.get().is_some_and(|start| server.last_call > Some(start));
+        // A collector of metrics never answers.
+        if server.takes_datagrams && !server.has_answered_others {
+            return false;
+        }
+        let is_called_at_end = !server.takes_datagrams
+            && lifecycle.recovery_start.get().is_some_and(|start| server.last_call > Some(start));
         // The end of the load may have cut a single call short.
         let is_often_called = server.last_call >= healed && server.calls_since_answer >= FAILURES_MIN;
         is_often_called
@@ -159,16 +173,18 @@ impl BasisReader {
             return;
         }
         let name = expander.names.of(node);
-        let server = contacts.borrow().of_server(node);
-        if let Some(error) = self.lasting_error(&server) {
-            basis.note_with(BasisFact::AnsweredErrors(name.clone()), shown(error));
-        }
         // Only a recovery waits for a server to listen again.
         let is_awaited = lifecycle.recovery_start.get().is_some() && !lifecycle.status(node).has_completed;
         if is_awaited && lifecycle.status(node).lives.has_stopped_listening() {
-            basis.note(BasisFact::NotListening(name));
-        } else if self.is_silent(&server) {
-            basis.note(BasisFact::Unanswered(name));
+            return basis.note(BasisFact::NotListening(name));
+        }
+        for (port, server) in contacts.borrow().ports_of(node) {
+            if let Some(error) = self.lasting_error(server) {
+                basis.note_with(BasisFact::AnsweredErrors(name.clone()), shown(error));
+            }
+            if self.is_silent(server) {
+                basis.note(BasisFact::Unanswered(name.clone(), Some(port)));
+            }
         }
     }
 
@@ -208,14 +224,13 @@ impl BasisReader {
 
     /// Whether a node has exited with status 0, although it seems meant to stay up.
     fn has_quit(&self, node: NodeId) -> bool {
-        let Deployment { expander, lifecycle, output, .. } = &*self.deployment;
-        let rules = &expander.service(node).rules;
-        let status = lifecycle.status(node);
-        let is_suspect = rules.container.is_some()
-            || rules.on_exit == ExitPolicy::RestartOnFailure
-            || status.lives.has_ever_listened
-            || output.last_line(node.into()).is_some_and(|line| looks_like_error(&line));
-        status.has_completed && !rules.is_job() && is_suspect
+        let rules = &self.deployment.expander.service(node).rules;
+        let status = self.deployment.lifecycle.status(node);
+        // A step of the start-up ends before the load. A container that is one says so in its Compose file.
+        let is_step = status.lives.has_completed_start_up
+            && rules.container.is_none()
+            && !status.lives.has_ever_listened;
+        status.has_completed && !rules.is_job() && !is_step
     }
 
     fn of_faults(&self, fired: &[FiredFault]) -> Vec<BasisFact> {

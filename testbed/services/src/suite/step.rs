@@ -186,6 +186,7 @@ impl Session<'_> {
         let deployment = &self.suite.deployment;
         if exit == Exit::Status(0) {
             deployment.assertions.evaluate(&step.property(), PropertyKind::Always, true);
+            deployment.node(step.node).child_failures.note_pass(deployment.control.now());
             return running.commands.note_success(&step.check);
         }
         let error = process.excerpt.borrow().errors().find_map(|line| Some((line.to_owned(), gist(line)?)));
