@@ -132,6 +132,24 @@ fn some_seed_waits_for_a_run_that_is_too_slow() {
 }
 
 #[test]
+fn test_that_survives_the_loss_of_all_data_gets_a_warning() {
+    let Some(dir) = scenario("control", "") else { return };
+    let counter = r#"
+import itertools, socket
+listener = socket.create_server(("", 80))
+for count in itertools.count(1): listener.accept()[0].send(b"%d" % count)"#;
+    dir.write("counter.py", counter);
+    dir.write("next.py", "import socket; print(int(socket.create_connection(('a', 80)).recv(9)))");
+    dir.write("audit.sh", "test $(/usr/bin/python3 -S $1) = 2; test $? = 0 || test $2 = careless");
+    for (style, is_blind) in [("careful", false), ("careless", true)] {
+        let test = format!("first = '/usr/bin/python3 -S next.py', finally = 'sh audit.sh next.py {style}'");
+        write(&dir, &format!("service.a.command = '/usr/bin/python3 -S counter.py'\ntest = {{ {test} }}"));
+        let out = dir.line("sweep s.toml --seeds 0..2").exits(0).out;
+        assert_eq!(out.contains("warning: the test may be unable to fail"), is_blind, "{out}");
+    }
+}
+
+#[test]
 fn broad_known_finding_shows_what_it_accepts() {
     let Some(dir) = scenario("broad-known", "") else { return };
     let sweep = |signature: &str| {

@@ -15,6 +15,7 @@
 //! The Cargo feature `saved-sweeps` adds the module `saved`, which has everything that uses files.
 
 mod caveat;
+mod control;
 mod index_set;
 pub mod isolated;
 mod record;

@@ -1,18 +1,21 @@
 //! The result of one run, as a sweep adds it up and stores it.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use contract::Seed;
 use run::limit::{Ask, Exceeded, Unfinished};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
+use super::control::control_of;
 use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
 use crate::registry::run_spec_within;
 use crate::replay::SavedRun;
 use crate::report::{
-    Basis, Ending, Explanation, Finding, FindingKind, Properties, RunWarning, SITUATIONS, Violation, lasting,
+    Basis, BasisFact, Ending, Explanation, Finding, FindingKind, Properties, RunWarning, SITUATIONS,
+    Violation, lasting,
 };
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::trail::Recorder;
@@ -95,6 +98,9 @@ pub struct RunRecord {
     /// The violation as [`RunRecord::finding`] lends it.
     #[serde(skip)]
     finding: Option<Box<Finding>>,
+    /// See [`GuestReport::load`](crate::report::GuestReport::load).
+    #[serde(skip)]
+    load: Duration,
     /// The run failed, and its second run has not ended.
     #[serde(skip)]
     pub(super) is_provisional: bool,
@@ -162,6 +168,9 @@ impl RunRecord {
     ) -> Result<Self, ScenarioError> {
         let mut spec = work.scenarios[task.scenario].spec(work.seeds.get(task.seed_index), work.bug)?;
         let mut record = Self::checked(work, task, &spec, &limits, &on_failure);
+        if task.seed_index == 0 && record.is_pass() {
+            record.add_control(&spec, &mut limits());
+        }
         let mut beyond = record.spec_beyond(&spec);
         while let Some(next) = beyond {
             spec = next;
@@ -176,6 +185,16 @@ impl RunRecord {
             record = record.continued_by(later);
         }
         Ok(record)
+    }
+
+    /// Carries out the [control](super::control) for this run, which has passed.
+    fn add_control(&mut self, spec: &RunSpec, exceeded: &mut Ask<'_>) {
+        let Some(control) = control_of(spec, self.load) else { return };
+        let run = run_spec_within(&control, RunContext::default(), exceeded);
+        // Only a pass has a basis.
+        if run.is_ok_and(|run| run.basis.runs_with(&BasisFact::FaultStruck) > 0) {
+            self.basis.note(BasisFact::PassedControl);
+        }
     }
 
     fn spec_beyond(&self, spec: &RunSpec) -> Option<RunSpec> {
@@ -301,6 +320,7 @@ impl RunRecord {
                     known_finding: KnownFinding::of_run(known, &run).map(|finding| finding.name.clone()),
                     warnings: run.warnings,
                     basis: run.basis,
+                    load: run.guests.as_ref().map(|guests| guests.load).unwrap_or_default(),
                     properties: run
                         .guests
                         .as_ref()

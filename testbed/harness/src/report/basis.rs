@@ -27,6 +27,8 @@ pub enum BasisFact {
     Complained(String),
     /// This command was stopped with an output file that was still empty. The detail is its path.
     Unflushed(String),
+    /// The test also passed a sweep's control run, in which every service lost all its data.
+    PassedControl,
     /// A history with answers was checked.
     History,
     /// An assertion that can fail was evaluated.
@@ -257,6 +259,9 @@ impl Basis {
         }
         if !has_test && !self.has_finished_check() && !self.has(&BasisFact::Output) {
             gaps.push(RunWarning::NoChecks);
+        }
+        if self.has(&BasisFact::PassedControl) {
+            gaps.push(RunWarning::BlindTest);
         }
         if self.has_local_test() {
             gaps.push(RunWarning::LocalTest);

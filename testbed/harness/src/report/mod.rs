@@ -268,6 +268,8 @@ pub struct GuestReport {
     pub live_locks: BTreeSet<CodePlace>,
     /// The [loops](crate::RunSpec::busy_loops) of the spec, with those that the run has added.
     pub busy_loops: Vec<BusyLoop>,
+    /// The length of the load, if a recovery has followed it.
+    pub load: std::time::Duration,
 }
 
 /// One sleep of a thread between two system calls.

@@ -31,6 +31,8 @@ pub enum RunWarning {
     HungCommand(String),
     /// No command of the test was judged, and nothing else checked the run.
     UnfinishedTest,
+    /// The test also passed when every service lost all its data.
+    BlindTest,
     /// The test made connections, but only within its machine, which no fault struck.
     LocalTest,
     /// The end of the load stopped this command, although it ends by itself in other runs.
@@ -77,6 +79,11 @@ impl RunWarning {
                 sentence!("{name} exited with status 0; `exits = false` makes that a finding")
             }
             Self::HungCommand(name) => sentence!("`{name}` did not end after the faults; it may hang"),
+            Self::BlindTest => {
+                "the test may be unable to fail: it also passed a control run, in which every service \
+                                lost all its data"
+                    .into()
+            }
             Self::UnfinishedTest => "no check of the test finished".into(),
             Self::LocalTest => "no connection of the test left its machine, so no fault could affect it; \
                                 call the services by their names"

@@ -22,6 +22,7 @@ use self::evidence::Evidence;
 pub use self::host::{examine_host, missing_program, named_files};
 pub(crate) use crate::faults::kinds as fault_kinds;
 use crate::nodes::deployment::Deployment;
+use crate::nodes::lifecycle::Lifecycle;
 use crate::nodes::node::{self, Console};
 pub use crate::nodes::output::check_pattern;
 use crate::nodes::rehearsal_cache;
@@ -161,6 +162,8 @@ fn supervise(
     guests.properties = deployment.assertions.properties.take();
     guests.host = commands.host.clone();
     guests.stalls = deployment.stalls.stalls(result.report.simulated);
+    let Lifecycle { load_start, recovery_start, .. } = &*deployment.lifecycle;
+    guests.load = recovery_start.get().map(|end| end.since(load_start.get())).unwrap_or_default();
     guests.busy_loops.clone_from(&spec.busy_loops);
     match result.ending {
         Ending::Passed if has_missed_stalls(spec, &guests) => _ = result.warnings.insert(RunWarning::NoStall),
