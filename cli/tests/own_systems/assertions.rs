@@ -126,3 +126,16 @@ fn run_goes_on_after_a_failed_assertion() {
     write(&dir, &format!("test.first = {}\n{known}", fails("cold")));
     has(&dir.line("sweep s.toml --seeds 0..2").exits(0).out, &["2 with a known finding"]);
 }
+
+#[test]
+fn unwritten_file_of_an_sdk_counts_only_without_any_assertion() {
+    let Some(dir) = asserting("unwritten") else { return };
+    let keys = |finally| {
+        format!(
+            "test = {{ run = 'sh -c \"sleep 99 >> $ANTITHESIS_SDK_LOCAL_OUTPUT\"', finally = '{finally}' }}"
+        )
+    };
+    has(&run(&dir, &keys("true")).exits(0).out, &["before it wrote to /run/antithesis/sdk.jsonl"]);
+    let out = run(&dir, &keys("sh assert.sh p always true true true")).exits(0).out;
+    assert!(!out.contains("before it wrote"), "{out}");
+}

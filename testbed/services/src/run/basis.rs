@@ -36,7 +36,7 @@ impl BasisReader {
         let mut basis = Basis::of_run();
         if let Some(suite) = &self.suite {
             basis.note(BasisFact::Test);
-            suite.commands.add_to(&mut basis);
+            suite.commands.add_to(&mut basis, self.deployment.assertions.are_evaluated());
         }
         basis.extend(self.of_checks(records));
         basis.extend(self.of_services());
@@ -163,7 +163,10 @@ impl BasisReader {
     fn lasting_error<'a>(&self, server: &'a ServerContacts) -> Option<&'a String> {
         let (error, at) = server.last_error.as_ref()?;
         let recovery_start = self.deployment.lifecycle.recovery_start.get();
-        let is_last_word = !server.has_succeeded_since && recovery_start.is_some_and(|start| *at > start);
+        // A late answer to a request of the load may still tell of a fault.
+        let is_of_final_call =
+            recovery_start.is_some() && server.last_call > recovery_start && Some(*at) >= server.last_call;
+        let is_last_word = is_of_final_call && !server.has_succeeded_since;
         (server.calm_errors >= FAILURES_MIN || is_last_word || !server.has_succeeded).then_some(error)
     }
 

@@ -2,8 +2,11 @@
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 
 use harness::report::{Basis, BasisFact};
+use harness::text::shown;
+use process::SDK_FILE;
 
 /// The names are those of a key, as in `test.run`, or of a file.
 #[derive(Default)]
@@ -11,6 +14,8 @@ pub(crate) struct CommandLog {
     /// A name occurs once for each of its processes.
     running: RefCell<Vec<String>>,
     finished: RefCell<BTreeSet<String>>,
+    /// The empty files of stopped commands.
+    unwritten: RefCell<BTreeSet<(String, PathBuf)>>,
     /// The other facts, each with its detail if it has one.
     facts: RefCell<BTreeMap<BasisFact, Option<String>>>,
 }
@@ -48,7 +53,18 @@ impl CommandLog {
         self.facts.borrow_mut().entry(fact).or_insert(detail);
     }
 
-    pub(crate) fn add_to(&self, basis: &mut Basis) {
+    pub(super) fn note_unwritten(&self, name: &str, path: PathBuf) {
+        self.unwritten.borrow_mut().insert((name.to_owned(), path));
+    }
+
+    /// `has_records` says whether any assertion of the run was evaluated.
+    pub(crate) fn add_to(&self, basis: &mut Basis, has_records: bool) {
+        for (name, path) in self.unwritten.borrow().iter() {
+            // An SDK opens its file when it is imported, even in a command that asserts nothing.
+            if !has_records || path != Path::new(SDK_FILE) {
+                basis.note_with(BasisFact::Unflushed(name.clone()), shown(&path.to_string_lossy()));
+            }
+        }
         basis.extend(self.finished.borrow().iter().cloned().map(BasisFact::Finished));
         for (fact, detail) in self.facts.borrow().clone() {
             match detail {

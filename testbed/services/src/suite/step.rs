@@ -78,8 +78,8 @@ impl Drop for RunningStep<'_> {
             return;
         }
         let linux = &self.machine.linux;
-        if let Some(path) = linux.unwritten_files(&self.process.child).first() {
-            self.commands.note(BasisFact::Unflushed(name.clone()), Some(shown(&path.to_string_lossy())));
+        for path in linux.unwritten_files(&self.process.child) {
+            self.commands.note_unwritten(name, path);
         }
         linux.kill(&self.process.child);
     }
