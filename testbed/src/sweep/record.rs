@@ -168,8 +168,11 @@ impl RunRecord {
     ) -> Result<Self, ScenarioError> {
         let mut spec = work.scenarios[task.scenario].spec(work.seeds.get(task.seed_index), work.bug)?;
         let mut record = Self::checked(work, task, &spec, &limits, &on_failure);
-        if task.seed_index == 0 && record.is_pass() {
-            record.add_control(&spec, &mut limits());
+        if task.seed_index == 0
+            && record.is_pass()
+            && let Some(control) = control_of(&spec, record.load)
+        {
+            record.add_control(&control, &mut limits());
         }
         let mut beyond = record.spec_beyond(&spec);
         while let Some(next) = beyond {
@@ -188,9 +191,8 @@ impl RunRecord {
     }
 
     /// Carries out the [control](super::control) for this run, which has passed.
-    fn add_control(&mut self, spec: &RunSpec, exceeded: &mut Ask<'_>) {
-        let Some(control) = control_of(spec, self.load) else { return };
-        let run = run_spec_within(&control, RunContext::default(), exceeded);
+    fn add_control(&mut self, control: &RunSpec, exceeded: &mut Ask<'_>) {
+        let run = run_spec_within(control, RunContext::default(), exceeded);
         // Only a pass has a basis.
         if run.is_ok_and(|run| run.basis.runs_with(&BasisFact::FaultStruck) > 0) {
             self.basis.note(BasisFact::PassedControl);
