@@ -124,11 +124,13 @@ fn node_that_answers_no_final_read_gets_a_warning() {
 #[test]
 fn writes_that_keep_failing_get_a_warning() {
     let Some(dir) = memory("failing-writes") else { return };
-    let warning = "writes still failed long after the last fault";
+    let warning = "writes still failed after the last fault";
     assert!(!dir.line("run m.toml").exits(0).out.contains(warning));
     let refuse = "    sys.argv[1] = 'put' if pairs else 'nothing'\n    if op[";
     dir.write("memory.py", MEMORY.replace("    if op[", refuse));
     has(&dir.line("run m.toml").exits(0).out, &[warning]);
+    let late = "--set fault=[{kind='pause',target='n1',at='1.5s',for='10ms'}]";
+    has(&dir.line(&format!("run m.toml {late}")).exits(0).out, &[warning]);
 }
 
 #[test]

@@ -83,6 +83,58 @@ fn errors_and_missing_answers_without_a_fault_get_a_warning() {
 }
 
 #[test]
+fn dropped_requests_of_any_protocol_get_a_warning() {
+    let Some(dir) = scenario("dropped-requests", "") else { return };
+    let server = r#"
+import socket, time
+listener, peers = socket.create_server(("", 80)), []
+while True:
+    peers.append(listener.accept()[0])
+    request = peers[-1].recv(9)
+    if request == b"read": peers[-1].send(b"1")
+    if request != b"hang": peers[-1].close()"#;
+    let client = r#"
+import socket, sys
+for request in [sys.argv[1], "read"] * 4:
+    with socket.create_connection(("a", 80), timeout=0.3) as peer:
+        peer.send(request.encode())
+        try: request == "notify" or peer.recv(9)
+        except OSError: pass"#;
+    dir.write("drops.py", server);
+    dir.write("asks.py", client);
+    for (request, is_warned) in [("hang", true), ("close", true), ("notify", false), ("read", false)] {
+        let service = "service.a = { command = '/usr/bin/python3 -S drops.py', ready.port = 80 }";
+        let keys = format!("{service}\ntest.finally = '/usr/bin/python3 -S asks.py {request}'");
+        let out = run(&dir, &keys).exits(0).out;
+        assert_eq!(out.contains("a-1 left calls unanswered on port 80"), is_warned, "{request}: {out}");
+    }
+}
+
+#[test]
+fn loop_whose_attempts_run_out_gets_a_warning() {
+    let Some(dir) = scenario("retries", "") else { return };
+    dir.write("await.sh", "for i in 1 2 3 4 5; do echo $i | grep -q $1 && break; sleep 0.1; done");
+    let out = |awaited: &str| run(&dir, &format!("test.finally = 'sh await.sh {awaited}'")).exits(0).out;
+    has(&out("6"), &["failed unnoticed: grep exited with status 1"]);
+    assert!(!out("5").contains("unnoticed"));
+}
+
+#[test]
+fn verdict_in_a_file_gets_a_warning() {
+    let Some(dir) = scenario("unread-files", "") else { return };
+    for (line, is_warned) in [
+        ("audit FAILED", true),
+        ("0 FAILED", false),
+        (r#"{"antithesis_assert": {}}"#, true),
+        ("all is well", false),
+    ] {
+        dir.write("report.sh", format!("echo '{line}' > /tmp/report"));
+        let out = run(&dir, "test.finally = 'sh report.sh'").exits(0).out;
+        assert_eq!(out.contains("Seedbed does not read /tmp/report, which says"), is_warned, "{line}: {out}");
+    }
+}
+
+#[test]
 fn each_port_must_answer() {
     let Some(dir) = scenario("ports", "") else { return };
     let server = r#"
@@ -114,6 +166,9 @@ fn server_that_stops_listening_or_quits_gets_a_warning() {
     let stuck = "'sh -c \"mkdir pid || sleep 99; /usr/bin/python3 -S {here}/api.py 200\"'";
     let keys = format!("{kill}\nservice.a = {{ replicas = 2, command = {stuck} }}");
     has(&run(&dir, &keys).exits(0).out, &["a-2 did not listen again"]);
+    dir.write("local.py", API.replace(r#"("", 80)"#, r#"("localhost", 80)"#));
+    let local = stuck.replace("sleep 99", "/usr/bin/python3 -S {here}/local.py 200");
+    has(&run(&dir, &keys.replace(stuck, &local)).exits(0).out, &["a-2 did not listen again"]);
     let quits = "service.a = { command = 'sleep 1', restart = 'on-failure' }";
     has(&run(&dir, quits).exits(0).out, &["a-1 exited with status 0"]);
 }

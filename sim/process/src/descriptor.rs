@@ -13,7 +13,7 @@ use crate::files::{Entry, LockOwner, Metadata, OpenFile, WHOLE_FILE};
 use crate::inotify::Inotify;
 use crate::kernel::Kernel;
 use crate::pipe::PipeEnd;
-use crate::process::Process;
+use crate::process::{Exit, Process};
 use crate::ring::Ring;
 use crate::socket::Socket;
 use crate::thread::Thread;
@@ -225,6 +225,9 @@ impl Descriptor {
         let is_last = Rc::strong_count(&self.description) == 1;
         if is_last && let Some(stored) = self.description.file().and_then(|file| file.stored()) {
             stored.close();
+        }
+        if is_last && let Object::Socket(socket) = &self.description.object {
+            socket.before_close(kernel, process.exit.get() == Some(Exit::Signal(libc::SIGKILL)));
         }
     }
 }

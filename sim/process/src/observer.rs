@@ -113,6 +113,22 @@ pub enum Observation<'a> {
         /// The content.
         bytes: &'a [u8],
     },
+    /// It closes its end of a TCP connection.
+    Closes {
+        /// Its own port.
+        port: u16,
+        /// The address of the other end.
+        peer: SocketAddr,
+        /// Whether `SIGKILL` has forced that.
+        is_killed: bool,
+    },
+    /// It writes to a file other than [`SDK_FILE`](crate::SDK_FILE), on any volume.
+    FileOutput {
+        /// The file's absolute path.
+        path: &'a Path,
+        /// The content.
+        bytes: &'a [u8],
+    },
     /// A process that another guest has started ends, other than by `SIGKILL`.
     ChildExits(ChildExit<'a>),
     /// It runs [`STOP_FAULTS`](crate::STOP_FAULTS) with this argument.

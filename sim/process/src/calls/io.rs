@@ -205,6 +205,8 @@ impl Call<'_> {
         }
         if file.is_sdk_file && !bytes.is_empty() {
             (self.kernel.observer)(Observation::SdkOutput { process: self.thread.process.id, bytes: &bytes });
+        } else if file.is_regular() {
+            (self.kernel.observer)(Observation::FileOutput { path: &file.entry.path(), bytes: &bytes });
         }
         self.kernel.settle_space();
         let position = offset.map_or(WritePosition::Current, WritePosition::At);

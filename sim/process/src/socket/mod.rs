@@ -39,6 +39,7 @@ use crate::changes::Changes;
 use crate::descriptor::Description;
 use crate::files::Caller;
 use crate::hosts::Hosts;
+use crate::kernel::Kernel;
 
 /// The default of `net.core.somaxconn`.
 pub(crate) const SOMAXCONN: usize = 4096;
@@ -319,4 +320,7 @@ pub(crate) trait Socket {
 
     /// Lets changed options take effect.
     fn apply_options(&self) {}
+
+    /// Its last descriptor is about to be closed.
+    fn before_close(&self, _kernel: &Kernel, _is_killed: bool) {}
 }

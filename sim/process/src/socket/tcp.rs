@@ -12,6 +12,7 @@ use super::endpoint::{Endpoint, errno};
 use super::ports::{Claim, Ports};
 use super::{Common, Directions, Envelope, Received, Socket, SocketName, State, when};
 use crate::files::Caller;
+use crate::kernel::Kernel;
 use crate::observer::Observation;
 
 enum Phase {
@@ -308,6 +309,16 @@ impl Socket for TcpSocket {
         match self.connection() {
             Some(connection) => connection.apply_options(&self.common.options),
             None => self.endpoint.apply_options(&self.common.options),
+        }
+    }
+
+    fn before_close(&self, kernel: &Kernel, is_killed: bool) {
+        if let Some(peer) = self.endpoint.peer.get() {
+            (kernel.observer)(Observation::Closes {
+                port: self.endpoint.local.get().port(),
+                peer,
+                is_killed,
+            });
         }
     }
 }

@@ -147,9 +147,9 @@ impl Records {
         self.written.answered > self.swaps.refused
     }
 
-    /// How many of the workloads' last writes have failed in a row, and when the last one did.
-    pub fn last_failed_writes(&self) -> (u64, Time) {
-        (self.written.failures_in_a_row, self.written.latest_end)
+    /// How many of the workloads' last writes have failed in a row, and the time from the answer before them to the last.
+    pub fn last_failed_writes(&self) -> (u64, std::ops::Range<Time>) {
+        (self.written.failures_in_a_row, self.written.latest_answer..self.written.latest_end)
     }
 
     /// The recorder of the run's timeline.

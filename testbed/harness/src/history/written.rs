@@ -28,6 +28,7 @@ pub(crate) struct Written {
     pub(crate) final_answers: BTreeMap<NodeId, bool>,
     /// The writes that have failed since the latest answer to one.
     pub(crate) failures_in_a_row: u64,
+    pub(crate) latest_answer: Time,
     pub(crate) latest_end: Time,
     /// Whether a key was to be read back, but its workload has no reads.
     pub(crate) lacks_reads: bool,
@@ -35,8 +36,13 @@ pub(crate) struct Written {
 
 impl Written {
     pub(crate) fn end_write(&mut self, is_answered: bool, now: Time) {
-        self.answered += u64::from(is_answered);
-        self.failures_in_a_row = if is_answered { 0 } else { self.failures_in_a_row + 1 };
+        if is_answered {
+            self.answered += 1;
+            self.failures_in_a_row = 0;
+            self.latest_answer = now;
+        } else {
+            self.failures_in_a_row += 1;
+        }
         self.latest_end = now;
     }
 }

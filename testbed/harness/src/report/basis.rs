@@ -27,6 +27,8 @@ pub enum BasisFact {
     Complained(String),
     /// This command was stopped with an output file that was still empty. The detail is its path.
     Unflushed(String),
+    /// The file with this path got a failure or an assertion, and nothing reads it. The detail is that line.
+    UnreadFile(String),
     /// The test also passed a sweep's control run, in which every service lost all its data.
     PassedControl,
     /// A history with answers was checked.
@@ -58,7 +60,7 @@ pub enum BasisFact {
     PrintedFailure(String),
     /// A process that this node's programs had started has failed. The detail says which, and how.
     ChildFailed(String),
-    /// The clients' last writes all failed, long after the last fault.
+    /// The clients' last writes all failed, and the last fault does not explain that.
     WritesFailed,
     /// This node did not work at the end. That is no finding, because a fault had damaged its disk.
     Excused(String),
@@ -229,6 +231,7 @@ impl Basis {
             {
                 RunWarning::UnflushedFile(name.clone(), detail())
             }
+            BasisFact::UnreadFile(path) => RunWarning::UnreadFile(path.clone(), detail()),
             BasisFact::AnsweredErrors(name) => RunWarning::ErrorAnswers(name.clone(), detail()),
             BasisFact::NotListening(name) => RunWarning::NotListening(name.clone()),
             BasisFact::PrintedFailure(name) => RunWarning::PrintedFailure(name.clone(), detail()),

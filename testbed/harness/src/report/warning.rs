@@ -41,6 +41,8 @@ pub enum RunWarning {
     IgnoredComplaint(String, String),
     /// This command was stopped before it wrote to this file.
     UnflushedFile(String, String),
+    /// This file got this line, which reports a failure or is a record of an assertion.
+    UnreadFile(String, String),
     /// This node gave errors such as this one, while no fault was in force.
     ErrorAnswers(String, String),
     /// This node has not listened again since its restart.
@@ -115,7 +117,12 @@ impl RunWarning {
             Self::FailedChild(name, how) => {
                 sentence!("a process on {name} failed unnoticed: {how}", how = Sentence::quote(how))
             }
-            Self::FailedWrites => "the clients' writes still failed long after the last fault".into(),
+            Self::FailedWrites => "the clients' writes still failed after the last fault".into(),
+            Self::UnreadFile(path, line) => sentence!(
+                "Seedbed does not read {path}, which says: {line}",
+                path = Sentence::quote(path),
+                line = Sentence::quote(line)
+            ),
             Self::NoAnswer(name, Some(port)) => {
                 sentence!("{name} left calls unanswered on port {port}, while no fault was in force")
             }

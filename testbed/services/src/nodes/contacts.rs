@@ -11,6 +11,8 @@ use super::lifecycle::Lifecycle;
 
 /// A request that waits this long has no answer.
 const ANSWER_TIME_MAX: Duration = Duration::from_millis(500);
+/// A client that closes its connection after this time has waited for an answer.
+const CLIENT_WAIT_MIN: Duration = Duration::from_millis(100);
 /// The starts of HTTP's requests (RFC 9112, section 3).
 const HTTP_REQUESTS: [&str; 6] = ["GET /", "POST /", "PUT /", "DELETE /", "PATCH /", "HEAD /"];
 /// The errors with which Redis refuses to serve (`createSharedObjects` and `processCommand` in its `server.c`).
@@ -24,8 +26,14 @@ pub(crate) struct ContactLog {
     servers: BTreeMap<SocketAddr, ServerContacts>,
     /// The machines that have begun a connection.
     callers: BTreeSet<Address>,
-    /// The times of the HTTP requests without an answer so far, by their servers and their clients' sockets.
-    open_requests: BTreeMap<(SocketAddr, SocketAddr), Time>,
+    /// The messages of calm times without an answer so far, by their servers and their clients' sockets.
+    open_requests: BTreeMap<(SocketAddr, SocketAddr), Request>,
+}
+
+struct Request {
+    sent: Time,
+    /// In other protocols, a message may need no answer.
+    is_http: bool,
 }
 
 /// The contacts of one port as a server.
@@ -40,7 +48,7 @@ pub(crate) struct ServerContacts {
     /// The calls since then, at times when no fault was in force.
     pub(crate) calls_since_answer: u64,
     pub(crate) has_answered_others: bool,
-    /// The HTTP requests that it got in calm times, and did not answer.
+    /// The requests that it got in calm times, and did not answer.
     pub(crate) dropped_requests: u64,
     /// Its latest error to another machine, and the time of that.
     pub(crate) last_error: Option<(String, Time)>,
@@ -111,6 +119,12 @@ fn is_other_machine(from: Address, to: IpAddr) -> bool {
     !to.is_loopback() && to != ip_of(from)
 }
 
+impl Request {
+    fn is_overdue(&self, now: Time) -> bool {
+        self.is_http && now.since(self.sent) >= ANSWER_TIME_MAX
+    }
+}
+
 impl ServerContacts {
     fn note_reply(&mut self, reply: Reply<'_>, Moment { now, is_calm, .. }: Moment) {
         let error = match reply {
@@ -170,9 +184,28 @@ impl ContactLog {
             self.open_requests.remove(&(own, to));
         } else if is_remote && is_accepted.is_none() {
             self.call(to, moment).takes_datagrams = true;
-        } else if is_remote && moment.is_calm && is_http_request(bytes) {
-            self.open_requests.insert((to, own), moment.now);
+        } else if is_remote && moment.is_calm {
+            let request = Request { sent: moment.now, is_http: is_http_request(bytes) };
+            // Only its first piece shows the protocol.
+            self.open_requests.entry((to, own)).or_insert(request).sent = moment.now;
         }
+    }
+
+    /// One end closes a connection. That shows whether a client has expected an answer to its last message.
+    pub(super) fn close(&mut self, own: SocketAddr, peer: SocketAddr, is_killed: bool, now: Time) {
+        // A client that expects no answer closes before its server does.
+        if self.open_requests.remove(&(own, peer)).is_some() && !is_killed {
+            self.drop_request(own);
+        }
+        let Some(request) = self.open_requests.remove(&(peer, own)) else { return };
+        let has_given_up = !is_killed && now.since(request.sent) >= CLIENT_WAIT_MIN;
+        if has_given_up || request.is_overdue(now) {
+            self.drop_request(peer);
+        }
+    }
+
+    fn drop_request(&mut self, server: SocketAddr) {
+        self.servers.entry(server).or_default().dropped_requests += 1;
     }
 
     /// A server could not answer the calls that came before it listened.
@@ -185,9 +218,10 @@ impl ContactLog {
 
     /// Counts the requests that have waited too long. A fault that strikes now excuses the others.
     pub(crate) fn close_requests(&mut self, now: Time) {
-        for ((server, _), sent) in std::mem::take(&mut self.open_requests) {
-            self.servers.entry(server).or_default().dropped_requests +=
-                u64::from(now.since(sent) >= ANSWER_TIME_MAX);
+        for ((server, _), request) in std::mem::take(&mut self.open_requests) {
+            if request.is_overdue(now) {
+                self.drop_request(server);
+            }
         }
     }
 

@@ -80,6 +80,8 @@ pub(crate) struct NodeState {
     pub(crate) child_failures: ChildFailures,
     /// The first line in which one of its own processes reported the death of a thread.
     pub(crate) death: Option<String>,
+    /// The first file in which it reported a failure, and that line.
+    pub(crate) unread_failure: Option<(String, String)>,
 }
 
 impl Deployment {

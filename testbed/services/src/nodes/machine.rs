@@ -3,6 +3,7 @@
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
+use std::net::SocketAddr;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
@@ -12,7 +13,7 @@ use process::{
     Child, ChildExit, Command, Excess, Exit, Gap, Linux, MappedFiles, Observation, STOP_FAULTS, StartError,
 };
 use program::time::{sleep, timeout};
-use program::{Node, spawn};
+use program::{Node, ip_of, spawn};
 use serde_json::{Map, Value};
 
 use super::certificates;
@@ -25,10 +26,11 @@ use super::lifecycle::Phase;
 use super::quiet;
 use super::records::RecordBuffers;
 use super::stalls::NewStall;
-use super::symptoms::{ChildOwner, Complaints};
+use super::symptoms::{ChildOwner, Complaints, failure_in_file};
 use harness::nemesis::Wake;
 use harness::report::limit::{Exceeded, GuestResource};
 use harness::report::{Ending, lasting};
+use harness::text::shown;
 
 /// A longer line of output counts as several.
 const LINE_BYTES_MAX: usize = 32 << 10;
@@ -330,7 +332,7 @@ fn observe(
         Observation::DiskError => deployment.node(node).disk_errors += 1,
         Observation::Listens(address) => {
             deployment.node(node).listening.insert(address);
-            deployment.lifecycle.status(node).lives.listen();
+            deployment.lifecycle.status(node).lives.listen(*address.ip());
             deployment.contacts.borrow_mut().listen(machine, address.port());
         }
         Observation::HostPath(path) => _ = deployment.report.borrow_mut().host_paths.insert(path.to_owned()),
@@ -362,6 +364,16 @@ fn observe(
             let sending =
                 Sending { from: machine, port, to, bytes, moment: Moment::of(&deployment.lifecycle) };
             deployment.contacts.borrow_mut().send(&sending, is_accepted);
+        }
+        Observation::Closes { port, peer, is_killed } => {
+            let own = SocketAddr::new(ip_of(machine), port);
+            deployment.contacts.borrow_mut().close(own, peer, is_killed, deployment.control.now());
+        }
+        Observation::FileOutput { path, bytes } if machine == node.into() => {
+            let is_of_test = deployment.expander.commands.test_on(node).is_some();
+            if let Some(line) = failure_in_file(bytes, is_of_test) {
+                deployment.node(node).unread_failure.get_or_insert((shown(&path.to_string_lossy()), line));
+            }
         }
         Observation::ChildExits(child) if machine == node.into() => {
             record_child_exit(deployment, node, &child)

@@ -76,6 +76,8 @@ const INTERPRETERS: [&str; 4] = ["python", "node", "ruby", "perl"];
 const WORKER_AGE_MIN: Duration = Duration::from_secs(1);
 /// A command that only passes on output ends within this time of its last child.
 const LAST_STEP_MAX: Duration = Duration::from_millis(50);
+/// A query that fails this often, with pauses, waits for something in vain.
+const RETRIES_MIN: u32 = 3;
 /// The signals with which programs end each other: HUP, INT, QUIT, KILL, PIPE and TERM (signal(7)).
 const STOP_SIGNALS: [i32; 6] = [1, 2, 3, 9, 13, 15];
 
@@ -85,6 +87,25 @@ static NOTHING: LazyLock<Regex> = LazyLock::new(|| {
     let after = r#"(\w+ )?\w+["':= ]{1,4}(0\b|none|null|false|\[\]|set\(\)|\{\})"#;
     Regex::new(&format!("{before}|{after}")).expect("the constants form a regular expression")
 });
+
+/// A failure in a report: in prose, in TAP, or in JUnit's XML.
+static REPORTED_FAILURE: LazyLock<Regex> = LazyLock::new(|| {
+    Regex::new(r"\bFAIL(ED)?\b|^not ok\b|^AssertionError|<failure\b").expect("this is a regular expression")
+});
+
+/// The line of a write to a file that Seedbed would have to read for its verdict. A service's files hold mere data.
+pub(super) fn failure_in_file(bytes: &[u8], is_of_test: bool) -> Option<String> {
+    let is_record = bytes.starts_with(br#"{"antithesis_assert""#);
+    if !is_record && !is_of_test {
+        return None;
+    }
+    let is_failure = |line: &&str| {
+        // The first test is much quicker than the pattern.
+        has_any(line, &["FAIL", "not ok", "AssertionError", "<failure"])
+            && REPORTED_FAILURE.is_match(&NOTHING.replace_all(line, ""))
+    };
+    str::from_utf8(bytes).ok()?.lines().find(|line| is_record || is_failure(line)).map(shown)
+}
 
 /// The first lines of one process that look like failures.
 #[derive(Default)]
@@ -138,6 +159,10 @@ pub(crate) struct ChildFailures {
     failures: BTreeMap<String, ChildFailure>,
     /// The latest failure of a test's script amid faults.
     excused_script: Option<(String, ChildFailure)>,
+    /// The latest query of a test in calm times, if it has failed.
+    failed_query: Option<(String, ChildFailure)>,
+    /// The pauses since that query began to fail.
+    retries: u32,
 }
 
 #[derive(Clone, Copy)]
@@ -191,6 +216,9 @@ impl ChildFailures {
         if child.exit == Exit::Status(0) && self.failures.get(name).is_some_and(|it| it.may_be_retried) {
             self.failures.remove(name);
         }
+        if owner == ChildOwner::TestInCalm {
+            self.count_retries(child, at);
+        }
         if !is_failure(child) {
             return;
         }
@@ -204,8 +232,27 @@ impl ChildFailures {
         }
     }
 
-    /// A test's command has passed. If a script failed just before, a pipe or `|| true` has hidden the verdict.
+    fn count_retries(&mut self, child: &ChildExit<'_>, at: Time) {
+        let is_query = QUERIES.contains(&child.program);
+        if child.program == "sleep" {
+            self.retries += u32::from(self.failed_query.is_some());
+        } else if is_query && child.exit != Exit::Status(0) {
+            let failure = ChildFailure { exit: child.exit, at, may_be_retried: true };
+            self.failed_query = Some((child.program.to_owned(), failure));
+        } else if self.failed_query.as_ref().is_some_and(|(name, _)| name == child.program) {
+            self.failed_query = None;
+            self.retries = 0;
+        }
+    }
+
+    /// A test's command has passed.
     pub(crate) fn note_pass(&mut self, now: Time) {
+        // A shell's loop ends with the status 0 when its attempts run out.
+        let query = self.failed_query.take();
+        if std::mem::take(&mut self.retries) >= RETRIES_MIN {
+            self.failures.extend(query);
+        }
+        // If a script failed just before, a pipe or `|| true` has hidden the verdict.
         let last = self.excused_script.take().filter(|(_, failure)| now.since(failure.at) <= LAST_STEP_MAX);
         self.failures.extend(last);
     }

@@ -1,5 +1,6 @@
 //! Tells whether a service stays up after the faults. A restart policy hides each single exit.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use contract::{NodeId, Time};
@@ -13,6 +14,15 @@ use super::lifecycle::{Health, Lifecycle};
 pub(super) const UPTIME_MIN: Duration = Duration::from_secs(10);
 /// Any other failure is a finding at once. So this only covers a process that a fault has just restarted.
 const AGE_MIN: Duration = Duration::from_secs(1);
+
+/// Who can connect to a process.
+#[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+enum Reach {
+    #[default]
+    Nobody,
+    Loopback,
+    Network,
+}
 
 /// The starts and the ends of one node's main process.
 #[derive(Default)]
@@ -29,8 +39,9 @@ pub(crate) struct Lives {
     pub(super) successes: u32,
     /// Whether its process has exited with status 0 during the start-up, as it may.
     pub(crate) has_completed_start_up: bool,
-    pub(crate) has_ever_listened: bool,
-    is_listening: bool,
+    widest_reach: Reach,
+    /// That of the process that runs now.
+    reach: Reach,
     /// Whether the node is damaged, and has had its time to recover.
     pub(super) is_given_up: bool,
 }
@@ -40,18 +51,23 @@ impl Lives {
         self.started = Some(now);
     }
 
-    pub(super) fn listen(&mut self) {
-        self.has_ever_listened = true;
-        self.is_listening = true;
+    pub(super) fn listen(&mut self, address: Ipv4Addr) {
+        let reach = if address.is_loopback() { Reach::Loopback } else { Reach::Network };
+        self.reach = self.reach.max(reach);
+        self.widest_reach = self.widest_reach.max(reach);
     }
 
-    /// Whether only an earlier process has listened on a port.
+    pub(crate) fn has_ever_listened(&self) -> bool {
+        self.widest_reach > Reach::Nobody
+    }
+
+    /// Whether an earlier process has listened to callers that the present one shuts out.
     pub(crate) fn has_stopped_listening(&self) -> bool {
-        self.has_ever_listened && !self.is_listening
+        self.reach < self.widest_reach
     }
 
     pub(super) fn end(&mut self, now: Time) {
-        self.is_listening = false;
+        self.reach = Reach::Nobody;
         if let Some(started) = self.started.take() {
             self.latest = now.since(started);
             self.longest = self.longest.max(self.latest);

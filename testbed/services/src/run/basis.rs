@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::ops::Range;
 use std::rc::Rc;
 
 use contract::{NodeId, Time};
@@ -41,6 +42,9 @@ impl BasisReader {
         basis.extend(self.of_checks(records));
         basis.extend(self.of_services());
         for node in expander.nodes() {
+            if let Some((path, line)) = &self.deployment.node(node).unread_failure {
+                basis.note_with(BasisFact::UnreadFile(path.clone()), line.clone());
+            }
             self.add_processes(node, &mut basis);
             self.add_answers(node, &mut basis);
         }
@@ -55,8 +59,7 @@ impl BasisReader {
 
     fn of_checks(&self, records: &Records) -> Vec<BasisFact> {
         let mut facts = Vec::new();
-        let (failures, last) = records.last_failed_writes();
-        if failures >= FAILURES_MIN && self.deployment.lifecycle.is_calm(last) {
+        if self.have_writes_stopped(records) {
             facts.push(BasisFact::WritesFailed);
         }
         if records.answered > 0 || self.has_clients() && !self.has_setup {
@@ -70,6 +73,16 @@ impl BasisReader {
             facts.push(BasisFact::Output);
         }
         facts
+    }
+
+    fn have_writes_stopped(&self, records: &Records) -> bool {
+        let lifecycle = &self.deployment.lifecycle;
+        let (failures, Range { start, end }) = records.last_failed_writes();
+        // A swarm may leave no calm time at the end. But its faults are short, unless they damage a disk.
+        let is_long = end.since(start) >= end.since(lifecycle.load_start.get()) / 2
+            && end >= lifecycle.healed_at()
+            && lifecycle.damaged.borrow().is_empty();
+        failures >= FAILURES_MIN && (lifecycle.is_calm(end) || is_long)
     }
 
     /// Without a start-up there is no recovery either, and only the clients tell whether a node works.
@@ -154,9 +167,9 @@ impl BasisReader {
             && lifecycle.recovery_start.get().is_some_and(|start| server.last_call > Some(start));
         // The end of the load may have cut a single call short.
         let is_often_called = server.last_call >= healed && server.calls_since_answer >= FAILURES_MIN;
-        is_often_called
-            || is_called_at_end && server.last_answer < healed
-            || server.dropped_requests >= FAILURES_MIN
+        // A port that never answers may only take messages.
+        let drops_requests = server.last_answer.is_some() && server.dropped_requests >= FAILURES_MIN;
+        is_often_called || is_called_at_end && server.last_answer < healed || drops_requests
     }
 
     /// An error of a server that no fault explains.
@@ -232,7 +245,7 @@ impl BasisReader {
         // A step of the start-up ends before the load. A container that is one says so in its Compose file.
         let is_step = status.lives.has_completed_start_up
             && rules.container.is_none()
-            && !status.lives.has_ever_listened;
+            && !status.lives.has_ever_listened();
         status.has_completed && !rules.is_job() && !is_step
     }
 
