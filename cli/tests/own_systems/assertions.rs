@@ -123,8 +123,20 @@ fn run_goes_on_after_a_failed_assertion() {
     has(&dir.line("shrink s.toml --max-runs 2").exits(1).out, &["signature property/lost"]);
 
     // The other checks have passed in each run, so the known finding hides nothing.
-    write(&dir, &format!("test.first = {}\n{known}", fails("cold")));
-    has(&dir.line("sweep s.toml --seeds 0..2").exits(0).out, &["2 with a known finding"]);
+    write(&dir, &format!("test.first = ['echo a is missing', {}]\n{known}", fails("cold")));
+    let out = dir.line("sweep s.toml --seeds 0..2").exits(0).out;
+    has(&out, &["2 with a known finding"]);
+    assert!(!out.contains("did not fail, but printed"), "{out}");
+}
+
+#[test]
+fn false_sometimes_gets_a_warning_unless_a_real_check_stands_beside_it() {
+    let Some(dir) = asserting("only-sometimes") else { return };
+    for (other, is_warned) in [("true", true), ("sh assert.sh q always true true true", false)] {
+        let keys = format!("test.run = ['sh assert.sh p sometimes true true false', '{other}']");
+        let out = run(&dir, &keys).exits(0).out;
+        assert_eq!(out.contains("a `sometimes` was false"), is_warned, "{out}");
+    }
 }
 
 #[test]

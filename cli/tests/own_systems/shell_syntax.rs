@@ -30,3 +30,11 @@ fn an_address_is_no_alias() {
     has(&with("aliases = '10.1.1.1'").exits(2).err, &["is an address", "`address`"]);
     with("aliases = '10.1.1.1'\naddress = '10.1.1.1'").exits(0);
 }
+
+#[test]
+fn script_that_drops_its_comparison_warns() {
+    let Some(dir) = scenario("lost-check", "") else { return };
+    dir.write("check.sh", "orders=1\n[ $orders = 2 ]\necho done\n");
+    has(&run(&dir, "test.finally = 'sh check.sh'").exits(0).err, &["line 2 of `check.sh`", "`set -e`"]);
+    assert!(!run(&dir, "test.finally = 'sh -e check.sh'").exits(1).err.contains("cannot fail"));
+}

@@ -28,6 +28,8 @@ fn passing_command_that_prints_a_failure_gets_a_warning() {
         ("run", "AssertionError", true),
         ("run", "3 orders are missing", true),
         ("run", "0 orders are missing", false),
+        ("run", "passed: false", true),
+        ("run", "missing: false", false),
         ("run", "request failed", false),
         ("finally", "request failed", true),
     ] {
@@ -59,6 +61,9 @@ fn child_that_fails_unnoticed_gets_a_warning() {
         "/usr/bin/python3 -S -c 'raise SystemExit(3)'; grep x /dev/null; /usr/bin/python3 -S -c ''; true",
     );
     assert!(!run(&dir, "test.finally = 'sh again.sh'").exits(0).out.contains("unnoticed"));
+    // Erlang ends the workers of its resolver in this way.
+    dir.write("ends.sh", "sleep 9 & sleep 0.1; kill -USR1 $!; wait");
+    assert!(!run(&dir, "test.finally = 'sh ends.sh'").exits(0).out.contains("unnoticed"));
 }
 
 #[test]
@@ -91,18 +96,20 @@ listener, peers = socket.create_server(("", 80)), []
 while True:
     peers.append(listener.accept()[0])
     request = peers[-1].recv(9)
-    if request == b"read": peers[-1].send(b"1")
+    if request in (b"read", b"follow"): peers[-1].send(b"1")
+    if request == b"follow": peers[-1].recv(9)
     if request != b"hang": peers[-1].close()"#;
     let client = r#"
 import socket, sys
 for request in [sys.argv[1], "read"] * 4:
     with socket.create_connection(("a", 80), timeout=0.3) as peer:
         peer.send(request.encode())
+        if request == "follow": peer.recv(9); peer.send(b"ack")
         try: request == "notify" or peer.recv(9)
         except OSError: pass"#;
     dir.write("drops.py", server);
     dir.write("asks.py", client);
-    for (request, is_warned) in [("hang", true), ("close", true), ("notify", false), ("read", false)] {
+    for (request, is_warned) in [("hang", true), ("close", true), ("notify", false), ("follow", false)] {
         let service = "service.a = { command = '/usr/bin/python3 -S drops.py', ready.port = 80 }";
         let keys = format!("{service}\ntest.finally = '/usr/bin/python3 -S asks.py {request}'");
         let out = run(&dir, &keys).exits(0).out;

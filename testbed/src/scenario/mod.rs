@@ -37,6 +37,7 @@ mod imports;
 mod include;
 mod known;
 pub(crate) mod latency;
+mod lost_checks;
 pub(crate) mod maelstrom;
 mod maxima;
 pub(crate) mod mix;

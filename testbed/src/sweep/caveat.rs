@@ -142,6 +142,9 @@ impl ScenarioTotals<'_> {
         if let Some(doubt) = &doubt {
             gaps.remove(&doubt.warning());
         }
+        if !self.tally.findings.is_empty() {
+            gaps.remove(&RunWarning::BlindTest);
+        }
         let caveat = |(warning, runs)| {
             if runs == self.basis.runs() { Caveat::Warning(warning) } else { Caveat::Gap { warning, runs } }
         };

@@ -35,6 +35,8 @@ pub enum BasisFact {
     History,
     /// An assertion that can fail was evaluated.
     Assertions,
+    /// A `sometimes` was false, and no assertion, history or final command could fail instead.
+    OnlySometimes,
     /// Patterns or reports of the nodes' output were checked.
     Output,
 
@@ -236,6 +238,7 @@ impl Basis {
             BasisFact::NotListening(name) => RunWarning::NotListening(name.clone()),
             BasisFact::PrintedFailure(name) => RunWarning::PrintedFailure(name.clone(), detail()),
             BasisFact::ChildFailed(name) => RunWarning::FailedChild(name.clone(), detail()),
+            BasisFact::OnlySometimes => RunWarning::OnlySometimes,
             BasisFact::WritesFailed => RunWarning::FailedWrites,
             BasisFact::Hung(name) => RunWarning::HungCommand(name.clone()),
             BasisFact::Unanswered(name, port) => RunWarning::NoAnswer(name.clone(), *port),

@@ -31,8 +31,8 @@ pub enum RunWarning {
     HungCommand(String),
     /// No command of the test was judged, and nothing else checked the run.
     UnfinishedTest,
-    /// The test also passed when every service lost all its data.
-    BlindTest,
+    /// A `sometimes` was false, and no assertion of the run could fail.
+    OnlySometimes,
     /// The test made connections, but only within its machine, which no fault struck.
     LocalTest,
     /// The end of the load stopped this command, although it ends by itself in other runs.
@@ -51,7 +51,7 @@ pub enum RunWarning {
     PrintedFailure(String, String),
     /// A child process on this node has failed, as the text says.
     FailedChild(String, String),
-    /// The clients' last writes all failed, long after the last fault.
+    /// The clients' last writes all failed, and the last fault does not explain that.
     FailedWrites,
     /// This node was called while no fault was in force, and did not answer. The number is the port.
     NoAnswer(String, Option<u16>),
@@ -69,6 +69,8 @@ pub enum RunWarning {
     HarmlessFault(String),
     /// The same holds for all faults of the swarm.
     HarmlessSwarm,
+    /// The test also passed when every service lost all its data. It is the least specific, so it sorts last.
+    BlindTest,
 }
 
 impl RunWarning {
@@ -144,6 +146,10 @@ impl RunWarning {
                 sentence!("the fault `{name}` struck only idle links or empty disks")
             }
             Self::HarmlessSwarm => "the faults struck only idle links or empty disks".into(),
+            Self::OnlySometimes => {
+                "a `sometimes` was false, but such an assertion cannot fail; an invariant needs `always`"
+                    .into()
+            }
             Self::NoReads => "the workload has no reads, so a lost write cannot show".into(),
             Self::RunWithoutFaults => "no fault struck during the test".into(),
             Self::NoStall => "no thread stalled, because none came to a place for stalls".into(),

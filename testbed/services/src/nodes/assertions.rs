@@ -79,6 +79,7 @@ pub(crate) struct Assertions {
     pub(crate) properties: RefCell<Properties>,
     are_evaluated: Cell<bool>,
     have_checked: Cell<bool>,
+    has_false_sometimes: Cell<bool>,
     /// See [`RunSpec::passed_over`](harness::RunSpec::passed_over).
     passed_over: BTreeSet<String>,
 }
@@ -95,6 +96,7 @@ impl Assertions {
             properties: RefCell::default(),
             are_evaluated: Cell::new(false),
             have_checked: Cell::new(false),
+            has_false_sometimes: Cell::new(false),
             passed_over,
         }
     }
@@ -107,6 +109,16 @@ impl Assertions {
     /// Whether a guest has evaluated an assertion that can fail. `reachable` and `sometimes` cannot.
     pub(crate) fn have_checked(&self) -> bool {
         self.have_checked.get()
+    }
+
+    /// Whether a guest's `sometimes` was false at some time.
+    pub(crate) fn has_false_sometimes(&self) -> bool {
+        self.has_false_sometimes.get()
+    }
+
+    /// Whether the run goes on after failed assertions.
+    pub(crate) fn passes_over_any(&self) -> bool {
+        !self.passed_over.is_empty()
     }
 
     /// Takes a process's write to the file of the SDKs.
@@ -153,6 +165,9 @@ impl Assertions {
         self.are_evaluated.set(true);
         if kind.is_violated_by(false) {
             self.have_checked.set(true);
+        }
+        if kind == PropertyKind::Sometimes && !assertion.condition {
+            self.has_false_sometimes.set(true);
         }
         self.evaluate(&name, kind, assertion.condition);
         if kind.is_violated_by(assertion.condition) {

@@ -28,6 +28,8 @@ pub(crate) struct ContactLog {
     callers: BTreeSet<Address>,
     /// The messages of calm times without an answer so far, by their servers and their clients' sockets.
     open_requests: BTreeMap<(SocketAddr, SocketAddr), Request>,
+    /// The open connections on which the server has sent something, in the same form.
+    answered: BTreeSet<(SocketAddr, SocketAddr)>,
 }
 
 struct Request {
@@ -182,17 +184,28 @@ impl ContactLog {
                 server.note_reply(reply, moment);
             }
             self.open_requests.remove(&(own, to));
+            if is_remote && is_accepted.is_some() {
+                self.answered.insert((own, to));
+            }
         } else if is_remote && is_accepted.is_none() {
             self.call(to, moment).takes_datagrams = true;
         } else if is_remote && moment.is_calm {
-            let request = Request { sent: moment.now, is_http: is_http_request(bytes) };
-            // Only its first piece shows the protocol.
-            self.open_requests.entry((to, own)).or_insert(request).sent = moment.now;
+            self.note_request((to, own), bytes, moment.now);
         }
     }
 
-    /// One end closes a connection. That shows whether a client has expected an answer to its last message.
+    fn note_request(&mut self, connection: (SocketAddr, SocketAddr), bytes: &[u8], now: Time) {
+        let is_http = is_http_request(bytes);
+        // A stream between peers, such as that of a replica, may end with a mere acknowledgement.
+        if is_http || !self.answered.contains(&connection) {
+            // Only the first piece of a message shows its protocol.
+            self.open_requests.entry(connection).or_insert(Request { sent: now, is_http }).sent = now;
+        }
+    }
+
+    /// One end closes a connection. That shows whether a client has expected an answer to its message.
     pub(super) fn close(&mut self, own: SocketAddr, peer: SocketAddr, is_killed: bool, now: Time) {
+        self.answered.remove(&(peer, own));
         // A client that expects no answer closes before its server does.
         if self.open_requests.remove(&(own, peer)).is_some() && !is_killed {
             self.drop_request(own);

@@ -12,7 +12,7 @@
 //! `writes.rs` follows the clients' values into their files. `rehearsal.rs` runs a set-up once for all seeds. Nothing
 //! here knows a wire protocol.
 
-mod assertions;
+pub(crate) mod assertions;
 pub(crate) mod certificates;
 pub(crate) mod contacts;
 pub(crate) mod containers;

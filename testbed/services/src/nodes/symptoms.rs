@@ -78,14 +78,21 @@ const WORKER_AGE_MIN: Duration = Duration::from_secs(1);
 const LAST_STEP_MAX: Duration = Duration::from_millis(50);
 /// A query that fails this often, with pauses, waits for something in vain.
 const RETRIES_MIN: u32 = 3;
-/// The signals with which programs end each other: HUP, INT, QUIT, KILL, PIPE and TERM (signal(7)).
-const STOP_SIGNALS: [i32; 6] = [1, 2, 3, 9, 13, 15];
+/// The signals with which programs end each other: HUP, INT, QUIT, KILL, USR1, USR2, PIPE and TERM (signal(7)).
+const STOP_SIGNALS: [i32; 8] = [1, 2, 3, 9, 10, 12, 13, 15];
 
 /// A count of nothing, as in `0 failed`, `no duplicates` or `missing: []`.
 static NOTHING: LazyLock<Regex> = LazyLock::new(|| {
     let before = r"\b(0|no|none|nothing|never|without|as)( \w+){1,3}";
     let after = r#"(\w+ )?\w+["':= ]{1,4}(0\b|none|null|false|\[\]|set\(\)|\{\})"#;
     Regex::new(&format!("{before}|{after}")).expect("the constants form a regular expression")
+});
+
+/// A verdict as a field, as in `"passed":false` or `consistent? no`.
+static NEGATIVE_FIELD: LazyLock<Regex> = LazyLock::new(|| {
+    let field = r"\b(pass(ed)?|valid|consistent|correct|unique|equal|match(es)?)";
+    Regex::new(&format!(r#"{field}["':=? ]{{1,4}}(false|no)\b"#))
+        .expect("the parts form a regular expression")
 });
 
 /// A failure in a report: in prose, in TAP, or in JUnit's XML.
@@ -125,6 +132,10 @@ fn reports_any(line: &str, words: &[&str]) -> bool {
     has_any(line, words) && (is_empty_suite || has_any(&NOTHING.replace_all(line, ""), words))
 }
 
+fn has_negative_field(line: &str) -> bool {
+    has_any(line, &["false", "no"]) && NEGATIVE_FIELD.is_match(line)
+}
+
 impl Complaints {
     /// Takes a line of any process.
     pub(super) fn read_for_death(&mut self, line: &str) {
@@ -137,8 +148,8 @@ impl Complaints {
     pub(super) fn read_of_test(&mut self, line: &str) {
         let lower = line.to_ascii_lowercase();
         // Test runners print their verdict in capitals.
-        let is_verdict =
-            || line.contains("FAIL") && reports_any(&lower, &["fail"]) || reports_any(&lower, &VERDICTS);
+        let is_failed_test = || line.contains("FAIL") && reports_any(&lower, &["fail"]);
+        let is_verdict = || is_failed_test() || reports_any(&lower, &VERDICTS) || has_negative_field(&lower);
         if self.verdict.is_none() && !has_any(&lower, &NETWORK_WORDS) && is_verdict() {
             self.verdict = Some(shown(line));
         }

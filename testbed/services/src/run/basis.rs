@@ -37,7 +37,7 @@ impl BasisReader {
         let mut basis = Basis::of_run();
         if let Some(suite) = &self.suite {
             basis.note(BasisFact::Test);
-            suite.commands.add_to(&mut basis, self.deployment.assertions.are_evaluated());
+            suite.commands.add_to(&mut basis, &self.deployment.assertions);
         }
         basis.extend(self.of_checks(records));
         basis.extend(self.of_services());
@@ -68,7 +68,13 @@ impl BasisReader {
         if self.deployment.assertions.have_checked() || self.has_setup {
             facts.push(BasisFact::Assertions);
         }
-        let output = &self.deployment.expander.commands.output;
+        let commands = &self.deployment.expander.commands;
+        let has_finally = commands.test.as_ref().is_some_and(|test| !test.finally.is_empty());
+        // Beside a real check, a `sometimes` is the usual way to ask for a situation.
+        if facts.is_empty() && !has_finally && self.deployment.assertions.has_false_sometimes() {
+            facts.push(BasisFact::OnlySometimes);
+        }
+        let output = &commands.output;
         if has_patterns(output) || output.converges {
             facts.push(BasisFact::Output);
         }

@@ -8,6 +8,8 @@ use harness::report::{Basis, BasisFact};
 use harness::text::shown;
 use process::SDK_FILE;
 
+use crate::nodes::assertions::Assertions;
+
 /// The names are those of a key, as in `test.run`, or of a file.
 #[derive(Default)]
 pub(crate) struct CommandLog {
@@ -57,16 +59,19 @@ impl CommandLog {
         self.unwritten.borrow_mut().insert((name.to_owned(), path));
     }
 
-    /// `has_records` says whether any assertion of the run was evaluated.
-    pub(crate) fn add_to(&self, basis: &mut Basis, has_records: bool) {
+    pub(crate) fn add_to(&self, basis: &mut Basis, assertions: &Assertions) {
         for (name, path) in self.unwritten.borrow().iter() {
             // An SDK opens its file when it is imported, even in a command that asserts nothing.
-            if !has_records || path != Path::new(SDK_FILE) {
+            if !assertions.are_evaluated() || path != Path::new(SDK_FILE) {
                 basis.note_with(BasisFact::Unflushed(name.clone()), shown(&path.to_string_lossy()));
             }
         }
         basis.extend(self.finished.borrow().iter().cloned().map(BasisFact::Finished));
         for (fact, detail) in self.facts.borrow().clone() {
+            // The failed assertion is a finding already, and explains what the command printed.
+            if matches!(fact, BasisFact::Complained(_)) && assertions.passes_over_any() {
+                continue;
+            }
             match detail {
                 Some(detail) => basis.note_with(fact, detail),
                 None => basis.note(fact),
