@@ -209,7 +209,7 @@ fn notes(replay: &SavedRun, folder: LineFolder) -> String {
     if let Some(names) = variable_names(replay) {
         text += &format!("variables   {names}, as they are set now\n");
     }
-    if replay.is_bundle() {
+    if replay.is_bundle() || source.is_imported() {
         return text;
     }
     match scenarios::read_whole(Path::new(&source.file)) {

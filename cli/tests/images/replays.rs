@@ -35,7 +35,8 @@ fn a_replay_names_its_image_by_digest_and_a_bundle_holds_what_was_read() {
 
     has(&dir.line(&format!("replay {replay}")).exits(2).err, &["with the image box = sha256:"]);
     let again = |flags: &str| dir.line(format!("replay {replay} --allow-commands {flags}").trim());
-    has(&again("").exits(1).out, &["reproduced"]);
+    let out = again("").exits(1).out;
+    assert!(out.contains("reproduced") && !out.contains("has changed since"), "{out}");
     let packed = dir.line(&format!("pack {replay} --allow-commands --out b.bundle")).exits(0).out;
     assert!(packed.contains("/check of box") && !packed.contains("unread"), "{packed}");
 

@@ -399,12 +399,17 @@ fn read(path: &Path) -> Result<(String, String), ScenarioError> {
 }
 
 impl Source {
+    /// Whether its text was made of images or of a Compose file. It then differs from the text of its file.
+    pub fn is_imported(&self) -> bool {
+        self.text.starts_with(imports::HEADER)
+    }
+
     /// Reads the scenario again.
     ///
     /// # Errors
     /// If the scenario is invalid in this version of Seedbed.
     pub fn parse(&self) -> Result<Scenario, ScenarioError> {
-        if self.text.starts_with(imports::HEADER) {
+        if self.is_imported() {
             let mut problems = ProblemList::default();
             let mut root = parse_toml(&self.file, &self.text, &mut problems)?;
             let variables = variables::take(root.get_mut(), &commands::folder_of(&self.file), &mut problems);

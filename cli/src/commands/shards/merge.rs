@@ -17,7 +17,7 @@ pub(super) fn run(sharded: &ShardedSweep, output: &OutputArgs, term: &Terminal) 
     let (work, status) = (sharded.work()?, sharded.status()?);
     prepare(output)?;
     term.write(OutputStream::Stderr, &status::problems(&status));
-    let mut sources = work.scenarios.iter().map(Scenario::source);
+    let mut sources = work.scenarios.iter().map(Scenario::source).filter(|it| !it.is_imported());
     if let Some(source) =
         sources.find(|it| !scenarios::read_whole(it.file.as_ref()).is_ok_and(|text| text == it.text))
     {
