@@ -135,7 +135,7 @@ fn false_sometimes_gets_a_warning_unless_a_real_check_stands_beside_it() {
     for (other, is_warned) in [("true", true), ("sh assert.sh q always true true true", false)] {
         let keys = format!("test.run = ['sh assert.sh p sometimes true true false', '{other}']");
         let out = run(&dir, &keys).exits(0).out;
-        assert_eq!(out.contains("a `sometimes` was false"), is_warned, "{out}");
+        assert_eq!(out.contains("`p` was false, but a `sometimes` cannot fail"), is_warned, "{out}");
     }
 }
 

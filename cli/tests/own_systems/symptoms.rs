@@ -137,7 +137,7 @@ fn verdict_in_a_file_gets_a_warning() {
     ] {
         dir.write("report.sh", format!("echo '{line}' > /tmp/report"));
         let out = run(&dir, "test.finally = 'sh report.sh'").exits(0).out;
-        assert_eq!(out.contains("Seedbed does not read /tmp/report, which says"), is_warned, "{line}: {out}");
+        assert_eq!(out.contains("no check reads /tmp/report, which says"), is_warned, "{line}: {out}");
     }
 }
 
@@ -221,4 +221,63 @@ fn broad_known_finding_shows_what_it_accepts() {
     };
     has(&sweep("test/first"), &["is so broad that it may hide others", "status 1: error: orders lost"]);
     assert!(!sweep("test/first/error: orders lost").contains("so broad"));
+
+    let service = "service.a.command = 'sh -c \"mkdir pid && sleep 99\"'";
+    let kill = "fault = [{ kind = 'kill', target = 'a-1', at = '1s', restart-after = '10ms' }]";
+    let known = "known = [{ reason = 'Kills happen.', signature = 'node-stopped', fault = 'kill' }]";
+    write(&dir, &format!("{service}\n{kill}\n{known}"));
+    has(&dir.line("sweep s.toml --seeds 0..2").exits(3).out, &["is so broad"]);
+}
+
+#[test]
+fn repeated_errors_of_the_load_get_a_warning_unless_a_fault_explains_them() {
+    let Some(dir) = scenario("load-errors", "") else { return };
+    dir.write("load.sh", "sleep 0.1; for i in 1 2 3; do echo $1 $2; done");
+    let loss = "fault = [{ kind = 'loss', at = '0s', for = '1s' }]";
+    for (line, faults, is_warned) in
+        [("request failed", "", true), ("ok: false", "", true), ("request failed", loss, false)]
+    {
+        let out = run(&dir, &format!("{faults}\ntest.run = 'sh load.sh {line}'")).exits(0).out;
+        assert_eq!(out.contains(&format!("did not fail, but printed: {line}")), is_warned, "{out}");
+    }
+}
+
+#[test]
+fn history_that_nothing_checks_gets_a_warning() {
+    let Some(dir) = scenario("unread-history", "") else { return };
+    let events = r#"echo '{"type":"invoke","f":"write","key":1,"value":1}'; echo '{"type":"ok"}'"#;
+    dir.write("load.sh", events);
+    for (key, is_warned) in [("", true), ("test.history = 'register'", false)] {
+        let out = run(&dir, &format!("test.run = 'sh load.sh'\n{key}")).exits(0).out;
+        assert_eq!(out.contains("`test.run` printed a history that nothing checks"), is_warned, "{out}");
+    }
+}
+
+#[test]
+fn subscriber_that_never_reconnects_gets_a_warning() {
+    let Some(dir) = scenario("reconnections", "") else { return };
+    let feed = r#"
+import socket, time
+peer = socket.create_server(("", 80)).accept()[0]
+while True: peer.send(b"news"); time.sleep(0.1)"#;
+    let subscriber = r#"
+import socket, sys, time
+for _ in range(int(sys.argv[1])):
+    time.sleep(0.2)
+    try:
+        peer = socket.create_connection(("feed", 80))
+        while peer.recv(9): pass
+    except OSError: pass
+time.sleep(99)"#;
+    dir.write("feed.py", feed);
+    dir.write("subscriber.py", subscriber);
+    for (attempts, is_warned) in [(1, true), (9, false)] {
+        let keys = format!(
+            "fault = [{{ kind = 'kill', target = 'feed-1', at = '1s', restart-after = '10ms' }}]
+            service.feed = {{ command = '/usr/bin/python3 -S feed.py', restart = 'always' }}
+            service.reader.command = '/usr/bin/python3 -S subscriber.py {attempts}'"
+        );
+        let out = run(&dir, &keys).exits(0).out;
+        assert_eq!(out.contains("reader did not connect to feed again"), is_warned, "{out}");
+    }
 }

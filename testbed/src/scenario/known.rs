@@ -15,7 +15,7 @@ use super::diagnostic::{ProblemList, suggest};
 use super::names::{Faults, NameSet, ValidatedName};
 use super::numbered;
 use super::sections::File;
-use crate::plan::Kind;
+use crate::plan::{KINDS, Kind};
 use crate::report::{DataLoss, FindingKind, Fired, LossCause, Subjects, Violation};
 
 section! {
@@ -106,7 +106,10 @@ impl KnownFinding {
             let names_error = self.output.as_ref().is_some_and(|text| signature.contains(text));
             return !names_error && self.signatures.iter().all(|listed| listed != signature);
         }
-        self.output.is_none() && self.fault.is_none() && self.loss.is_none() && self.situations.is_empty()
+        // Most runs have a kill or a partition, so only a trouble of the disk names a cause.
+        let names_rare_fault =
+            KINDS.iter().any(|it| it.kind.troubles_disk() && self.fault.as_deref() == Some(it.name));
+        self.output.is_none() && !names_rare_fault && self.loss.is_none() && self.situations.is_empty()
     }
 
     /// Whether it accepts a failed assertion of a Linux program.

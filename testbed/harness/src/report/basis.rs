@@ -29,13 +29,15 @@ pub enum BasisFact {
     Unflushed(String),
     /// The file with this path got a failure or an assertion, and nothing reads it. The detail is that line.
     UnreadFile(String),
+    /// This command printed events of a history, which nothing checks.
+    UnreadHistory(String),
     /// The test also passed a sweep's control run, in which every service lost all its data.
     PassedControl,
     /// A history with answers was checked.
     History,
     /// An assertion that can fail was evaluated.
     Assertions,
-    /// A `sometimes` was false, and no assertion, history or final command could fail instead.
+    /// A `sometimes` was false, and no assertion, history or final command could fail instead. The detail is its name.
     OnlySometimes,
     /// Patterns or reports of the nodes' output were checked.
     Output,
@@ -58,6 +60,10 @@ pub enum BasisFact {
     AnsweredErrors(String),
     /// This node has not listened again since its restart.
     NotListening(String),
+    /// The first service had called the second one, and has not done so since that one's restart.
+    NotReconnected(String, String),
+    /// A process of the first service has called the second one both before and after that one's restart.
+    Reconnected(String, String),
     /// This node printed that a thread or an assertion has failed, and went on. The detail is that line.
     PrintedFailure(String),
     /// A process that this node's programs had started has failed. The detail says which, and how.
@@ -238,7 +244,14 @@ impl Basis {
             BasisFact::NotListening(name) => RunWarning::NotListening(name.clone()),
             BasisFact::PrintedFailure(name) => RunWarning::PrintedFailure(name.clone(), detail()),
             BasisFact::ChildFailed(name) => RunWarning::FailedChild(name.clone(), detail()),
-            BasisFact::OnlySometimes => RunWarning::OnlySometimes,
+            BasisFact::OnlySometimes => RunWarning::OnlySometimes(detail()),
+            BasisFact::UnreadHistory(name) => RunWarning::UnreadHistory(name.clone()),
+            // A caller that comes back in other runs was only slow in this one.
+            BasisFact::NotReconnected(caller, server)
+                if !self.has(&BasisFact::Reconnected(caller.clone(), server.clone())) =>
+            {
+                RunWarning::NotReconnected(caller.clone(), server.clone())
+            }
             BasisFact::WritesFailed => RunWarning::FailedWrites,
             BasisFact::Hung(name) => RunWarning::HungCommand(name.clone()),
             BasisFact::Unanswered(name, port) => RunWarning::NoAnswer(name.clone(), *port),

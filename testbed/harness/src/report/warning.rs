@@ -31,8 +31,10 @@ pub enum RunWarning {
     HungCommand(String),
     /// No command of the test was judged, and nothing else checked the run.
     UnfinishedTest,
-    /// A `sometimes` was false, and no assertion of the run could fail.
-    OnlySometimes,
+    /// This `sometimes` was false, and no assertion of the run could fail.
+    OnlySometimes(String),
+    /// This command printed events of a history, which nothing checks.
+    UnreadHistory(String),
     /// The test made connections, but only within its machine, which no fault struck.
     LocalTest,
     /// The end of the load stopped this command, although it ends by itself in other runs.
@@ -47,6 +49,8 @@ pub enum RunWarning {
     ErrorAnswers(String, String),
     /// This node has not listened again since its restart.
     NotListening(String),
+    /// The first service has not called the second one again since that one's restart.
+    NotReconnected(String, String),
     /// This node went on after it had printed this failure.
     PrintedFailure(String, String),
     /// A child process on this node has failed, as the text says.
@@ -121,7 +125,7 @@ impl RunWarning {
             }
             Self::FailedWrites => "the clients' writes still failed after the last fault".into(),
             Self::UnreadFile(path, line) => sentence!(
-                "Seedbed does not read {path}, which says: {line}",
+                "no check reads {path}, which says: {line}",
                 path = Sentence::quote(path),
                 line = Sentence::quote(line)
             ),
@@ -146,9 +150,15 @@ impl RunWarning {
                 sentence!("the fault `{name}` struck only idle links or empty disks")
             }
             Self::HarmlessSwarm => "the faults struck only idle links or empty disks".into(),
-            Self::OnlySometimes => {
-                "a `sometimes` was false, but such an assertion cannot fail; an invariant needs `always`"
-                    .into()
+            Self::OnlySometimes(name) => sentence!(
+                "`{name}` was false, but a `sometimes` cannot fail; an invariant needs `always`",
+                name = Sentence::quote(name)
+            ),
+            Self::UnreadHistory(name) => sentence!(
+                "`{name}` printed a history that nothing checks; set `test.history`, and print to stdout"
+            ),
+            Self::NotReconnected(caller, server) => {
+                sentence!("{caller} did not connect to {server} again after {server} had restarted")
             }
             Self::NoReads => "the workload has no reads, so a lost write cannot show".into(),
             Self::RunWithoutFaults => "no fault struck during the test".into(),

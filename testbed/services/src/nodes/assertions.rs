@@ -1,7 +1,7 @@
 //! Reads the records that Antithesis's SDKs write. The format is their protocol 1.1.0 (`assertions.py` and
 //! `_assertinfo.py` of the Python SDK 0.4.0).
 
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
@@ -79,7 +79,8 @@ pub(crate) struct Assertions {
     pub(crate) properties: RefCell<Properties>,
     are_evaluated: Cell<bool>,
     have_checked: Cell<bool>,
-    has_false_sometimes: Cell<bool>,
+    /// The name of the first `sometimes` that was false.
+    pub(crate) false_sometimes: OnceCell<String>,
     /// See [`RunSpec::passed_over`](harness::RunSpec::passed_over).
     passed_over: BTreeSet<String>,
 }
@@ -96,7 +97,7 @@ impl Assertions {
             properties: RefCell::default(),
             are_evaluated: Cell::new(false),
             have_checked: Cell::new(false),
-            has_false_sometimes: Cell::new(false),
+            false_sometimes: OnceCell::new(),
             passed_over,
         }
     }
@@ -109,11 +110,6 @@ impl Assertions {
     /// Whether a guest has evaluated an assertion that can fail. `reachable` and `sometimes` cannot.
     pub(crate) fn have_checked(&self) -> bool {
         self.have_checked.get()
-    }
-
-    /// Whether a guest's `sometimes` was false at some time.
-    pub(crate) fn has_false_sometimes(&self) -> bool {
-        self.has_false_sometimes.get()
     }
 
     /// Whether the run goes on after failed assertions.
@@ -167,7 +163,7 @@ impl Assertions {
             self.have_checked.set(true);
         }
         if kind == PropertyKind::Sometimes && !assertion.condition {
-            self.has_false_sometimes.set(true);
+            self.false_sometimes.get_or_init(|| name.to_string());
         }
         self.evaluate(&name, kind, assertion.condition);
         if kind.is_violated_by(assertion.condition) {

@@ -207,7 +207,10 @@ impl GuestProcess {
         let complaints = &mut *self.complaints.borrow_mut();
         complaints.read_for_death(line);
         if self.is_of_test.get() {
-            return complaints.read_of_test(line);
+            let lifecycle = &deployment.lifecycle;
+            // The commands before and after the load run only when all services are ready.
+            let is_calm = lifecycle.phase() != Phase::Load || lifecycle.is_calm(deployment.control.now());
+            return complaints.read_of_test(line, is_calm);
         }
         if let (Some(death), Some(node)) = (complaints.death.take(), Node::current().id()) {
             let state = &mut *deployment.node(node);

@@ -43,14 +43,15 @@ const VERDICTS: [&str; 18] = [
     "diverge",
     "bug:",
 ];
-/// Faults explain these, so they count only in a command that runs without any.
-const ERRORS: [&str; 15] = [
+/// Faults explain these, so they count only in calm times.
+const ERRORS: [&str; 16] = [
     "error",
     "fail",
     "exception",
     "fatal",
     "refused",
     "denied",
+    "unavailable",
     "timeout",
     "timed out",
     "cannot",
@@ -89,11 +90,15 @@ static NOTHING: LazyLock<Regex> = LazyLock::new(|| {
 });
 
 /// A verdict as a field, as in `"passed":false` or `consistent? no`.
-static NEGATIVE_FIELD: LazyLock<Regex> = LazyLock::new(|| {
-    let field = r"\b(pass(ed)?|valid|consistent|correct|unique|equal|match(es)?)";
-    Regex::new(&format!(r#"{field}["':=? ]{{1,4}}(false|no)\b"#))
+static FAILED_CHECK: LazyLock<Regex> =
+    LazyLock::new(|| false_field("pass(ed)?|valid|consistent|correct|unique|equal|match(es)?"));
+/// An error as a field, as in `"ok":false`.
+static FAILED_REQUEST: LazyLock<Regex> = LazyLock::new(|| false_field("ok|success"));
+
+fn false_field(names: &str) -> Regex {
+    Regex::new(&format!(r#"\b({names})["':=? ]{{1,4}}(false|no)\b"#))
         .expect("the parts form a regular expression")
-});
+}
 
 /// A failure in a report: in prose, in TAP, or in JUnit's XML.
 static REPORTED_FAILURE: LazyLock<Regex> = LazyLock::new(|| {
@@ -119,7 +124,16 @@ pub(super) fn failure_in_file(bytes: &[u8], is_of_test: bool) -> Option<String> 
 pub(crate) struct Complaints {
     pub(crate) death: Option<String>,
     verdict: Option<String>,
-    error: Option<String>,
+    /// The errors of calm times.
+    pub(crate) errors: Option<ErrorLines>,
+    /// Whether it has printed an event of a history that was not taken as one.
+    pub(crate) has_events: bool,
+}
+
+#[derive(Clone)]
+pub(crate) struct ErrorLines {
+    pub(crate) first: String,
+    pub(crate) count: u64,
 }
 
 fn has_any(line: &str, words: &[&str]) -> bool {
@@ -132,8 +146,8 @@ fn reports_any(line: &str, words: &[&str]) -> bool {
     has_any(line, words) && (is_empty_suite || has_any(&NOTHING.replace_all(line, ""), words))
 }
 
-fn has_negative_field(line: &str) -> bool {
-    has_any(line, &["false", "no"]) && NEGATIVE_FIELD.is_match(line)
+fn has_false_field(line: &str, field: &Regex) -> bool {
+    has_any(line, &["false", "no"]) && field.is_match(line)
 }
 
 impl Complaints {
@@ -145,22 +159,26 @@ impl Complaints {
     }
 
     /// Takes a line of a test's command.
-    pub(super) fn read_of_test(&mut self, line: &str) {
+    pub(super) fn read_of_test(&mut self, line: &str, is_calm: bool) {
         let lower = line.to_ascii_lowercase();
         // Test runners print their verdict in capitals.
         let is_failed_test = || line.contains("FAIL") && reports_any(&lower, &["fail"]);
-        let is_verdict = || is_failed_test() || reports_any(&lower, &VERDICTS) || has_negative_field(&lower);
+        let is_verdict =
+            || is_failed_test() || reports_any(&lower, &VERDICTS) || has_false_field(&lower, &FAILED_CHECK);
         if self.verdict.is_none() && !has_any(&lower, &NETWORK_WORDS) && is_verdict() {
             self.verdict = Some(shown(line));
         }
-        if self.error.is_none() && !lower.contains("retry") && reports_any(&lower, &ERRORS) {
-            self.error = Some(shown(line));
+        let is_error = || reports_any(&lower, &ERRORS) || has_false_field(&lower, &FAILED_REQUEST);
+        if is_calm && !lower.contains("retry") && is_error() {
+            self.errors.get_or_insert_with(|| ErrorLines { first: shown(line), count: 0 }).count += 1;
         }
+        self.has_events |= line.starts_with('{') && line.contains(r#""invoke""#);
     }
 
-    /// The clearest complaint of a test's command.
-    pub(crate) fn clearest(&self, has_met_faults: bool) -> Option<&String> {
-        self.death.as_ref().or(self.verdict.as_ref()).or(self.error.as_ref().filter(|_| !has_met_faults))
+    /// The clearest complaint of a test's command. A single error of the load is none.
+    pub(crate) fn clearest(&self, is_of_load: bool) -> Option<&String> {
+        let error = self.errors.as_ref().filter(|_| !is_of_load).map(|errors| &errors.first);
+        self.death.as_ref().or(self.verdict.as_ref()).or(error)
     }
 }
 
@@ -282,7 +300,7 @@ mod tests {
     fn a_count_of_nothing_is_no_complaint() {
         let complains = |line: &str| {
             let mut complaints = Complaints::default();
-            complaints.read_of_test(line);
+            complaints.read_of_test(line, true);
             complaints.clearest(false).is_some()
         };
         for line in [

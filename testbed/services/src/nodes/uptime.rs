@@ -51,6 +51,10 @@ impl Lives {
         self.started = Some(now);
     }
 
+    pub(crate) fn started(&self) -> Option<Time> {
+        self.started
+    }
+
     pub(super) fn listen(&mut self, address: Ipv4Addr) {
         let reach = if address.is_loopback() { Reach::Loopback } else { Reach::Network };
         self.reach = self.reach.max(reach);

@@ -13,6 +13,7 @@ use harness::spec::plan::{Action, Kind, Limits, Target, Targets, is_of_swarm, or
 use harness::text::shown;
 use program::ip_of;
 
+use super::reconnections;
 use crate::model::{Service, has_patterns};
 use crate::nodes::contacts::ServerContacts;
 use crate::nodes::deployment::Deployment;
@@ -39,7 +40,7 @@ impl BasisReader {
             basis.note(BasisFact::Test);
             suite.commands.add_to(&mut basis, &self.deployment.assertions);
         }
-        basis.extend(self.of_checks(records));
+        self.add_checks(records, &mut basis);
         basis.extend(self.of_services());
         for node in expander.nodes() {
             if let Some((path, line)) = &self.deployment.node(node).unread_failure {
@@ -47,6 +48,7 @@ impl BasisReader {
             }
             self.add_processes(node, &mut basis);
             self.add_answers(node, &mut basis);
+            basis.extend(reconnections::of_node(&self.deployment, node));
         }
         basis.extend(self.of_faults(fired));
         basis.extend(self.of_connections(fired));
@@ -57,7 +59,7 @@ impl BasisReader {
         self.spec.world.clients > 0
     }
 
-    fn of_checks(&self, records: &Records) -> Vec<BasisFact> {
+    fn add_checks(&self, records: &Records, basis: &mut Basis) {
         let mut facts = Vec::new();
         if self.have_writes_stopped(records) {
             facts.push(BasisFact::WritesFailed);
@@ -71,14 +73,17 @@ impl BasisReader {
         let commands = &self.deployment.expander.commands;
         let has_finally = commands.test.as_ref().is_some_and(|test| !test.finally.is_empty());
         // Beside a real check, a `sometimes` is the usual way to ask for a situation.
-        if facts.is_empty() && !has_finally && self.deployment.assertions.has_false_sometimes() {
-            facts.push(BasisFact::OnlySometimes);
+        if facts.is_empty()
+            && !has_finally
+            && let Some(name) = self.deployment.assertions.false_sometimes.get()
+        {
+            basis.note_with(BasisFact::OnlySometimes, name.clone());
         }
         let output = &commands.output;
         if has_patterns(output) || output.converges {
             facts.push(BasisFact::Output);
         }
-        facts
+        basis.extend(facts);
     }
 
     fn have_writes_stopped(&self, records: &Records) -> bool {

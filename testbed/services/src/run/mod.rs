@@ -5,6 +5,7 @@ mod basis;
 mod cluster;
 mod evidence;
 mod host;
+mod reconnections;
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

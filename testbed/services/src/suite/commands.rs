@@ -9,6 +9,10 @@ use harness::text::shown;
 use process::SDK_FILE;
 
 use crate::nodes::assertions::Assertions;
+use crate::nodes::symptoms::Complaints;
+
+/// So many errors of the load in calm times are no accident.
+const ERRORS_MIN: u64 = 3;
 
 /// The names are those of a key, as in `test.run`, or of a file.
 #[derive(Default)]
@@ -18,6 +22,8 @@ pub(crate) struct CommandLog {
     finished: RefCell<BTreeSet<String>>,
     /// The empty files of stopped commands.
     unwritten: RefCell<BTreeSet<(String, PathBuf)>>,
+    /// The errors that all processes of a command have printed in calm times.
+    error_counts: RefCell<BTreeMap<String, u64>>,
     /// The other facts, each with its detail if it has one.
     facts: RefCell<BTreeMap<BasisFact, Option<String>>>,
 }
@@ -53,6 +59,21 @@ impl CommandLog {
 
     pub(super) fn note(&self, fact: BasisFact, detail: Option<String>) {
         self.facts.borrow_mut().entry(fact).or_insert(detail);
+    }
+
+    /// Takes the complaints of a process that has ended.
+    pub(super) fn note_complaints(&self, name: &str, complaints: &Complaints, is_of_load: bool) {
+        let counts = &mut *self.error_counts.borrow_mut();
+        let count = counts.entry(name.to_owned()).or_default();
+        *count += complaints.errors.as_ref().map_or(0, |errors| errors.count);
+        let repeated_error =
+            complaints.errors.as_ref().filter(|_| *count >= ERRORS_MIN).map(|errors| &errors.first);
+        if let Some(line) = complaints.clearest(is_of_load).or(repeated_error) {
+            self.note(BasisFact::Complained(name.to_owned()), Some(line.clone()));
+        }
+        if complaints.has_events {
+            self.note(BasisFact::UnreadHistory(name.to_owned()), None);
+        }
     }
 
     pub(super) fn note_unwritten(&self, name: &str, path: PathBuf) {

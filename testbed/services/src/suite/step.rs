@@ -15,7 +15,7 @@ use super::commands::CommandLog;
 use super::history::HistoryWriter;
 use crate::nodes::lifecycle::Phase;
 use crate::nodes::machine::{ANSWER_BYTES_MAX, GuestMachine, GuestProcess};
-use harness::report::{BasisFact, Ending, PropertyKind, Violation};
+use harness::report::{Ending, PropertyKind, Violation};
 use harness::text::shown;
 
 /// The most words of an error that a signature keeps.
@@ -71,9 +71,7 @@ impl Drop for RunningStep<'_> {
     fn drop(&mut self) {
         let name = &self.step.check;
         self.commands.end(name);
-        if let Some(line) = self.process.complaints.borrow().clearest(self.is_of_load) {
-            self.commands.note(BasisFact::Complained(name.clone()), Some(line.clone()));
-        }
+        self.commands.note_complaints(name, &self.process.complaints.borrow(), self.is_of_load);
         if self.has_exited {
             return;
         }

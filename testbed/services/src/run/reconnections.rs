@@ -1,0 +1,38 @@
+//! Tells whether a service has come back to a server that restarted. If not, it may stay up and do nothing.
+
+use contract::NodeId;
+use harness::report::BasisFact;
+
+use crate::nodes::deployment::Deployment;
+
+/// The facts about the servers that a node's present process has called before their restarts.
+pub(super) fn of_node(deployment: &Deployment, caller: NodeId) -> Vec<BasisFact> {
+    let Deployment { contacts, control, expander, lifecycle, .. } = deployment;
+    let contacts = contacts.borrow();
+    let start_of = |node| lifecycle.status(node).lives.started();
+    let Some(caller_start) = start_of(caller).filter(|_| expander.commands.test_on(caller).is_none()) else {
+        return Vec::new();
+    };
+    let name_of = |node| &expander.service(node).name;
+    let mut facts = Vec::new();
+    for server in expander.nodes().filter(|server| name_of(*server) != name_of(caller)) {
+        let Some(restart) = start_of(server) else { continue };
+        let has_called = contacts.first_call(caller, server).is_some_and(|first| first < restart);
+        // A call of the start-up alone, such as for a setting, needs no repeat.
+        let last_use = contacts.last_contact(caller, server).max(contacts.last_contact(server, caller));
+        if caller_start >= restart || !has_called || last_use < Some(lifecycle.load_start.get()) {
+            continue;
+        }
+        let mut replicas = expander.nodes().filter(|node| name_of(*node) == name_of(server));
+        // A server may call others only on demand.
+        let last_request = contacts.ports_of(caller).filter_map(|(_, port)| port.last_call).max();
+        let is_idle = last_request.is_some_and(|last| last < restart);
+        let names = (name_of(caller).clone(), name_of(server).clone());
+        if replicas.any(|replica| contacts.last_contact(caller, replica) >= Some(restart)) {
+            facts.push(BasisFact::Reconnected(names.0, names.1));
+        } else if !is_idle && lifecycle.is_calm(control.now()) {
+            facts.push(BasisFact::NotReconnected(names.0, names.1));
+        }
+    }
+    facts
+}
