@@ -132,8 +132,13 @@ fn run_goes_on_after_a_failed_assertion() {
 #[test]
 fn false_sometimes_gets_a_warning_unless_a_real_check_stands_beside_it() {
     let Some(dir) = asserting("only-sometimes") else { return };
-    for (other, is_warned) in [("true", true), ("sh assert.sh q always true true true", false)] {
-        let keys = format!("test.run = ['sh assert.sh p sometimes true true false', '{other}']");
+    let sometimes = "'sh assert.sh p sometimes true true false'";
+    for (keys, is_warned) in [
+        (format!("test.run = {sometimes}"), true),
+        (format!("test.finally = {sometimes}"), true),
+        (format!("test.run = [{sometimes}, 'sh assert.sh q always true true true']"), false),
+        (format!("test = {{ run = {sometimes}, finally = 'true' }}"), false),
+    ] {
         let out = run(&dir, &keys).exits(0).out;
         assert_eq!(out.contains("`p` was false, but a `sometimes` cannot fail"), is_warned, "{out}");
     }

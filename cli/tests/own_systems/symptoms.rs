@@ -32,6 +32,8 @@ fn passing_command_that_prints_a_failure_gets_a_warning() {
         ("run", "missing: false", false),
         ("run", "request failed", false),
         ("finally", "request failed", true),
+        ("finally", "last write: BUSY", true),
+        ("finally", "no reply from db", true),
     ] {
         let out = run(&dir, &format!("test.{key} = 'echo {line}'")).exits(0).out;
         assert_eq!(

@@ -37,7 +37,7 @@ pub enum BasisFact {
     History,
     /// An assertion that can fail was evaluated.
     Assertions,
-    /// A `sometimes` was false, and no assertion, history or final command could fail instead. The detail is its name.
+    /// A `sometimes` was false, and no assertion, history or later command could fail instead. The detail is its name.
     OnlySometimes,
     /// Patterns or reports of the nodes' output were checked.
     Output,

@@ -84,7 +84,7 @@ impl RunWarning {
             Self::SilentNode(node) => sentence!("{node} never answered a client", node),
             Self::IdleFault(name) => sentence!("the fault `{name}` never fired"),
             Self::ExitedContainer(name) => {
-                sentence!("{name} exited with status 0; `exits = false` makes that a finding")
+                sentence!("{name} exited with status 0; set `exits = false` to make that a finding")
             }
             Self::HungCommand(name) => sentence!("`{name}` did not end after the faults; it may hang"),
             Self::BlindTest => {
@@ -143,7 +143,7 @@ impl RunWarning {
                 sentence!("{name} did not work at the end; that is excused, because a fault damaged its disk")
             }
             Self::RestartedProcess(name) => {
-                sentence!("{name} failed, and was restarted; `restart = \"no\"` makes that a finding")
+                sentence!("{name} failed, and was restarted; set `restart = \"no\"` to make that a finding")
             }
             Self::CyclingProcess(name) => sentence!("{name} keeps exiting with status 0, and is restarted"),
             Self::HarmlessFault(name) => {

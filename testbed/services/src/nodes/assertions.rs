@@ -10,7 +10,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use timeline::{Sentence, sentence};
 
-use super::lifecycle::Lifecycle;
+use super::lifecycle::{Lifecycle, Phase};
 use super::output::OutputLog;
 use super::records::RecordBuffers;
 use harness::report::{Ending, Properties, PropertyKind, Violation, lasting};
@@ -79,7 +79,7 @@ pub(crate) struct Assertions {
     pub(crate) properties: RefCell<Properties>,
     are_evaluated: Cell<bool>,
     have_checked: Cell<bool>,
-    /// The name of the first `sometimes` that was false.
+    /// The name of the first `sometimes` that was false, and that no check followed.
     pub(crate) false_sometimes: OnceCell<String>,
     /// See [`RunSpec::passed_over`](harness::RunSpec::passed_over).
     passed_over: BTreeSet<String>,
@@ -145,6 +145,13 @@ impl Assertions {
         }
     }
 
+    /// Whether a final command checks the run after this machine's present work.
+    fn has_later_check(&self, machine: Address) -> bool {
+        let Some(test) = &self.lifecycle.expander.commands.test else { return false };
+        let is_final_command = machine == test.node.into() && self.lifecycle.phase() == Phase::Recovery;
+        !test.finally.is_empty() && !is_final_command
+    }
+
     fn read_assertion(&self, machine: Address, fields: &Value) -> Result<(), String> {
         let assertion = Assertion::deserialize(fields).map_err(|error| error.to_string())?;
         let name = shown(assertion.id.as_ref().or(assertion.message.as_ref()).ok_or("missing field `id`")?);
@@ -162,7 +169,7 @@ impl Assertions {
         if kind.is_violated_by(false) {
             self.have_checked.set(true);
         }
-        if kind == PropertyKind::Sometimes && !assertion.condition {
+        if kind == PropertyKind::Sometimes && !assertion.condition && !self.has_later_check(machine) {
             self.false_sometimes.get_or_init(|| name.to_string());
         }
         self.evaluate(&name, kind, assertion.condition);

@@ -44,7 +44,7 @@ const VERDICTS: [&str; 18] = [
     "bug:",
 ];
 /// Faults explain these, so they count only in calm times.
-const ERRORS: [&str; 16] = [
+const ERRORS: [&str; 28] = [
     "error",
     "fail",
     "exception",
@@ -52,6 +52,18 @@ const ERRORS: [&str; 16] = [
     "refused",
     "denied",
     "unavailable",
+    "unhealthy",
+    "unreachable",
+    "not ready",
+    "no answer",
+    "no reply",
+    "no response",
+    "busy",
+    "overloaded",
+    "exhausted",
+    "too many",
+    "stuck",
+    "unable",
     "timeout",
     "timed out",
     "cannot",
@@ -142,8 +154,9 @@ fn has_any(line: &str, words: &[&str]) -> bool {
 
 /// Whether a line has one of these words, other than in a count of nothing.
 fn reports_any(line: &str, words: &[&str]) -> bool {
-    let is_empty_suite = line.contains("no tests") || line.contains("ran 0 tests");
-    has_any(line, words) && (is_empty_suite || has_any(&NOTHING.replace_all(line, ""), words))
+    // These words report a lack, so they look like such a count.
+    let is_lack = |word: &&str| (word.starts_with("no ") || word.contains(" 0 ")) && line.contains(word);
+    has_any(line, words) && (words.iter().any(is_lack) || has_any(&NOTHING.replace_all(line, ""), words))
 }
 
 fn has_false_field(line: &str, field: &Regex) -> bool {

@@ -70,16 +70,13 @@ impl BasisReader {
         if self.deployment.assertions.have_checked() || self.has_setup {
             facts.push(BasisFact::Assertions);
         }
-        let commands = &self.deployment.expander.commands;
-        let has_finally = commands.test.as_ref().is_some_and(|test| !test.finally.is_empty());
         // Beside a real check, a `sometimes` is the usual way to ask for a situation.
         if facts.is_empty()
-            && !has_finally
             && let Some(name) = self.deployment.assertions.false_sometimes.get()
         {
             basis.note_with(BasisFact::OnlySometimes, name.clone());
         }
-        let output = &commands.output;
+        let output = &self.deployment.expander.commands.output;
         if has_patterns(output) || output.converges {
             facts.push(BasisFact::Output);
         }
