@@ -38,3 +38,13 @@ fn script_that_drops_its_comparison_warns() {
     has(&run(&dir, "test.finally = 'sh check.sh'").exits(0).err, &["line 2 of `check.sh`", "`set -e`"]);
     assert!(!run(&dir, "test.finally = 'sh -e check.sh'").exits(1).err.contains("cannot fail"));
 }
+
+#[test]
+fn final_script_that_cannot_fail_warns() {
+    let Some(dir) = scenario("no-verdict", "") else { return };
+    dir.write("check.py", "print(1 == 2)");
+    for (key, is_warned) in [("finally", true), ("run", false)] {
+        let err = run(&dir, &format!("test.{key} = '/usr/bin/python3 -S check.py'")).exits(0).err;
+        assert_eq!(err.contains("no comparison in `check.py` can fail the test"), is_warned, "{err}");
+    }
+}

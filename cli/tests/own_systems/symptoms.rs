@@ -134,6 +134,7 @@ fn verdict_in_a_file_gets_a_warning() {
     for (line, is_warned) in [
         ("audit FAILED", true),
         ("0 FAILED", false),
+        (r#"{"passed": false}"#, true),
         (r#"{"antithesis_assert": {}}"#, true),
         ("all is well", false),
     ] {
@@ -209,7 +210,7 @@ for count in itertools.count(1): listener.accept()[0].send(b"%d" % count)"#;
         let test = format!("first = '/usr/bin/python3 -S next.py', finally = 'sh audit.sh next.py {style}'");
         write(&dir, &format!("service.a.command = '/usr/bin/python3 -S counter.py'\ntest = {{ {test} }}"));
         let out = dir.line("sweep s.toml --seeds 0..2").exits(0).out;
-        assert_eq!(out.contains("warning: the test may be unable to fail"), is_blind, "{out}");
+        assert_eq!(out.contains("warning: the test does not notice lost data"), is_blind, "{out}");
     }
 }
 

@@ -1,17 +1,126 @@
-//! Finds a comparison in a shell script whose result nothing uses. A script's status is that of its last command.
+//! Finds checks in a test's scripts whose results never reach an exit status.
+//!
+//! It reads only lines and words, so it gives only warnings.
 
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use crate::spec::CommandSpec;
+
+/// The languages other than the shell's, by their extensions.
+const LANGUAGES: [&str; 3] = ["py", "js", "rb"];
+/// A module with one of these words may fail a test on purpose.
+const CHECK_WORDS: [&str; 7] = ["assert", "exit", "Exit", "abort", "always", "unreachable", "expect("];
+/// In the script itself, these words do so too. In a module, they mostly report a broken connection.
+const ERROR_WORDS: [&str; 4] = ["raise", "throw", "check=", "check_"];
+const OPERATORS: [&str; 7] = ["==", "!=", "<=", ">=", " < ", " > ", " not in "];
+/// The shell's commands that succeed whatever they are given.
+const SUCCESSES: [&str; 5] = ["echo", "printf", "true", ":", "sleep"];
 /// These only give a status, so a line with nothing else has no other purpose.
 const COMPARISONS: [&str; 6] = ["[ ", "[[ ", "test ", "grep -q", "cmp ", "diff "];
 /// The status of a comparison may reach the caller through a line that begins with one of these.
 const BLOCK_WORDS: [&str; 11] = ["}", ")", ";;", "fi", "done", "esac", "else", "elif", "then", "do", "exit"];
 
-/// The number of the first line whose comparison the next command overrides.
-pub(super) fn find(script: &str) -> Option<usize> {
-    let lines = (1..).zip(script.lines().map(str::trim));
-    if lines.clone().any(|(_, line)| stops_at_errors(line)) {
+/// A warning and its remedy.
+type Warning = (String, &'static str);
+
+/// Reads the scripts that the test's commands name.
+pub(super) fn warnings(commands: &CommandSpec) -> BTreeSet<Warning> {
+    let Some(test) = &commands.test else { return BTreeSet::new() };
+    // A load need not check anything, and a history is checked after its script.
+    let roles = [(&test.first, false), (&test.run, false), (&test.finally, test.history.is_none())];
+    let mut warnings = BTreeSet::new();
+    for (texts, is_verdict) in roles {
+        // With `sh -e`, each comparison counts.
+        for text in texts.iter().filter(|text| !text.contains(" -e")) {
+            let words = text.split([' ', '\n', '\'', '"']).map(|word| word.trim_start_matches("{here}/"));
+            warnings.extend(words.filter_map(|name| of_script(&commands.folder, name, is_verdict)));
+        }
+    }
+    warnings
+}
+
+fn of_script(folder: &Path, name: &str, is_verdict: bool) -> Option<Warning> {
+    let (_, extension) = name.rsplit_once('.').filter(|(_, it)| *it == "sh" || LANGUAGES.contains(it))?;
+    let path = folder.join(name);
+    let script = fs::read_to_string(&path).ok()?;
+    if extension == "sh" {
+        return of_shell(name, &script, is_verdict);
+    }
+    if let Some(line) = unread_future(&script) {
+        let what = format!("the tasks in line {line} of `{name}` cannot fail the test");
+        return Some((what, "read their results, which hold their exceptions"));
+    }
+    let module = |word: &str| fs::read_to_string(path.with_file_name(format!("{word}.{extension}"))).ok();
+    let what = format!("no comparison in `{name}` can fail the test");
+    (is_verdict && only_compares(&script, module)).then_some((what, "assert the result, or exit with it"))
+}
+
+fn of_shell(name: &str, script: &str, is_verdict: bool) -> Option<Warning> {
+    if script.lines().map(str::trim).any(stops_at_errors) {
         return None;
     }
-    let commands = Vec::from_iter(lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#')));
+    if let Some(line) = lost_comparison(script) {
+        let what = format!("the comparison in line {line} of `{name}` cannot fail the test");
+        return Some((what, "begin the script with `set -e`"));
+    }
+    let what = format!("`{name}` always exits with status 0");
+    (is_verdict && always_succeeds(script))
+        .then_some((what, "add `set -e`, or `exit 1` after a failed check"))
+}
+
+/// The lines that are no comments, with their numbers.
+fn statements(script: &str) -> impl Iterator<Item = (usize, &str)> {
+    let lines = (1..).zip(script.lines().map(str::trim));
+    lines.filter(|(_, line)| !line.is_empty() && !line.starts_with('#') && !line.starts_with("//"))
+}
+
+fn has_any(text: &str, words: &[&str]) -> bool {
+    words.iter().any(|word| text.contains(word))
+}
+
+/// The number of a line that starts tasks in Python, whose exceptions stay in their futures.
+fn unread_future(script: &str) -> Option<usize> {
+    let has_checks = script.contains("concurrent.futures") && has_any(script, &["assert", "raise"]);
+    if !has_checks || has_any(script, &[".result", ".exception("]) {
+        return None;
+    }
+    // The iterator of `map` raises the exceptions, so only a bare call loses them.
+    let is_bare_map =
+        |line: &str| line.split_once(".map(").is_some_and(|(pool, _)| !pool.contains([' ', '(', '[', '=']));
+    statements(script)
+        .find(|(_, line)| line.contains(".submit(") || is_bare_map(line))
+        .map(|(number, _)| number)
+}
+
+/// Whether a script compares something, and has no way to fail on purpose. `module` reads a file beside it.
+fn only_compares(script: &str, module: impl Fn(&str) -> Option<String>) -> bool {
+    let lines = || statements(script).map(|(_, line)| line);
+    let compares = lines().any(|line| has_any(line, &OPERATORS) && !line.contains("__name__"));
+    let can_fail = lines().any(|line| has_any(line, &CHECK_WORDS) || has_any(line, &ERROR_WORDS));
+    let imports = lines().filter(|line| has_any(line, &["import", "require"]));
+    let names = imports.flat_map(|line| line.split(|it: char| !it.is_alphanumeric() && it != '_'));
+    compares && !can_fail && !names.filter_map(module).any(|text| has_any(&text, &CHECK_WORDS))
+}
+
+/// A shell script's status is that of its last command, unless it exits earlier.
+fn always_succeeds(script: &str) -> bool {
+    let lines = Vec::from_iter(statements(script).map(|(_, line)| line).filter(|line| *line != "exit 0"));
+    let may_leave = |line: &&str| {
+        has_any(line, &CHECK_WORDS) || has_any(line, &["exec ", "source "]) || line.starts_with(". ")
+    };
+    let is_continued = lines.iter().rev().nth(1).is_some_and(|line| line.ends_with(['\\', '&', '|']));
+    let Some(last) = lines.last().and_then(|line| line.rsplit("||").next()?.rsplit(';').next()) else {
+        return false;
+    };
+    let is_success = last.split_whitespace().next().is_some_and(|word| SUCCESSES.contains(&word));
+    is_success && !has_any(last, &["&&", "|"]) && !is_continued && !lines.iter().any(may_leave)
+}
+
+/// The number of the first line of a shell script whose comparison the next command overrides.
+fn lost_comparison(script: &str) -> Option<usize> {
+    let commands = Vec::from_iter(statements(script));
     let is_lost = |pair: &&[(usize, &str)]| is_bare_comparison(pair[0].1) && overrides_status(pair[1].1);
     commands.windows(2).find(is_lost).map(|pair| pair[0].0)
 }
@@ -49,7 +158,50 @@ mod tests {
             ("[ $a = 1 ]\nstatus=$?", None),
             ("f() {\n  [ $a = 1 ]\n}\nf", None),
         ] {
-            assert_eq!(find(script), expected, "{script}");
+            let expected =
+                expected.map(|line| format!("the comparison in line {line} of `s` cannot fail the test"));
+            assert_eq!(of_shell("s", script, false).map(|(what, _)| what), expected, "{script}");
+        }
+    }
+
+    #[test]
+    fn a_last_command_that_cannot_fail_hides_the_others() {
+        for (script, expected) in [
+            ("audit\necho done", true),
+            ("audit && echo good || echo bad\nexit 0", true),
+            ("audit && echo good", false),
+            ("audit &&\n  echo good", false),
+            ("audit || exit 1\necho done", false),
+            ("echo 1 | audit", false),
+        ] {
+            assert_eq!(always_succeeds(script), expected, "{script}");
+        }
+    }
+
+    #[test]
+    fn a_script_or_its_module_must_be_able_to_fail() {
+        let module = |name: &str| (name == "audits").then(|| "assert a".to_owned());
+        for (script, expected) in [
+            ("import net\nprint(a == b)", true),
+            ("# assert later\nprint(a == b)", true),
+            ("import audits\nprint(a == b)", false),
+            ("sys.exit(a != b)", false),
+            ("if __name__ == '__main__': urlopen(a)", false),
+        ] {
+            assert_eq!(only_compares(script, module), expected, "{script}");
+        }
+    }
+
+    #[test]
+    fn a_future_keeps_its_exception_until_it_is_read() {
+        for (line, expected) in [
+            ("pool.map(f, a)", Some(3)),
+            ("wait([pool.submit(f)])", Some(3)),
+            ("list(pool.map(f, a))", None),
+            ("pool.submit(f).result()", None),
+        ] {
+            let script = format!("import concurrent.futures\ndef f(): assert a\n{line}");
+            assert_eq!(unread_future(&script), expected, "{line}");
         }
     }
 }

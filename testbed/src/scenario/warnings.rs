@@ -1,7 +1,6 @@
 //! Keys that are valid, but with which a run tests less than its author thinks.
 
 use std::collections::BTreeSet;
-use std::fs;
 use std::path::Path;
 
 use run::commands::{Template, Vocabulary};
@@ -45,8 +44,10 @@ impl Scenario {
             _ => None,
         });
         let own = windows.chain(faults).chain(self.unheard_requests()).chain(self.shared_volumes());
-        let own =
-            own.chain(self.missing_volumes()).chain(self.commands_for_a_shell()).chain(self.lost_checks());
+        let own = own
+            .chain(self.missing_volumes())
+            .chain(self.commands_for_a_shell())
+            .chain(self.commands().map(lost_checks::warnings).unwrap_or_default());
         self.import_warnings.iter().cloned().chain(own).collect()
     }
 
@@ -71,22 +72,6 @@ impl Scenario {
         };
         let flags = commands.first_flags().filter_map(|text| warning(text, false));
         commands.commands().filter_map(|text| warning(text, true)).chain(flags).collect()
-    }
-
-    /// Reads the shell scripts that the test's commands name.
-    fn lost_checks(&self) -> BTreeSet<(String, &'static str)> {
-        let Some(commands) = self.commands() else { return BTreeSet::new() };
-        let texts = commands.test.iter().flat_map(|test| [&test.first, &test.run, &test.finally]).flatten();
-        // With `sh -e`, each comparison counts.
-        let words = texts.filter(|text| !text.contains(" -e")).flat_map(|text| text.split_whitespace());
-        let scripts =
-            words.filter(|word| word.ends_with(".sh")).map(|word| word.trim_start_matches("{here}/"));
-        let warning = |name: &str| {
-            let line = lost_checks::find(&fs::read_to_string(commands.folder.join(name)).ok()?)?;
-            let what = format!("the comparison in line {line} of `{name}` cannot fail the test");
-            Some((what, "begin the script with `set -e`"))
-        };
-        scripts.filter_map(warning).collect()
     }
 
     fn missing_volumes(&self) -> Option<(String, &'static str)> {

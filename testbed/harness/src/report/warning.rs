@@ -88,7 +88,7 @@ impl RunWarning {
             }
             Self::HungCommand(name) => sentence!("`{name}` did not end after the faults; it may hang"),
             Self::BlindTest => {
-                "the test may be unable to fail: it also passed a control run, in which every service \
+                "the test does not notice lost data: it also passed a control run, in which every service \
                                 lost all its data"
                     .into()
             }

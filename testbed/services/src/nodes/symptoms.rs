@@ -127,6 +127,7 @@ pub(super) fn failure_in_file(bytes: &[u8], is_of_test: bool) -> Option<String> 
         // The first test is much quicker than the pattern.
         has_any(line, &["FAIL", "not ok", "AssertionError", "<failure"])
             && REPORTED_FAILURE.is_match(&NOTHING.replace_all(line, ""))
+            || line.contains("pass") && has_false_field(&line.to_ascii_lowercase(), &FAILED_CHECK)
     };
     str::from_utf8(bytes).ok()?.lines().find(|line| is_record || is_failure(line)).map(shown)
 }
