@@ -48,3 +48,12 @@ fn final_script_that_cannot_fail_warns() {
         assert_eq!(err.contains("no comparison in `check.py` can fail the test"), is_warned, "{err}");
     }
 }
+
+#[test]
+fn final_shell_script_that_only_prints_warns() {
+    let Some(dir) = scenario("only-prints", "") else { return };
+    dir.write("check.sh", "[ 1 = 2 ] && echo all there\nrm -f a\n");
+    has(&run(&dir, "test.finally = 'sh check.sh'").exits(0).err, &["line 1 of `check.sh`"]);
+    let piped = "test.finally = 'sh -c \"false | uniq -d\"'";
+    has(&run(&dir, piped).exits(0).err, &["`test.finally` always exits with status 0"]);
+}

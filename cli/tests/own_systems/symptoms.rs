@@ -30,6 +30,8 @@ fn passing_command_that_prints_a_failure_gets_a_warning() {
         ("run", "0 orders are missing", false),
         ("run", "passed: false", true),
         ("run", "missing: false", false),
+        ("run", "1/2 passed", true),
+        ("run", "2 of 2 tests passed", false),
         ("run", "request failed", false),
         ("finally", "request failed", true),
         ("finally", "last write: BUSY", true),
@@ -271,7 +273,10 @@ for _ in range(int(sys.argv[1])):
         peer = socket.create_connection(("feed", 80))
         while peer.recv(9): pass
     except OSError: pass
-time.sleep(99)"#;
+while True:
+    time.sleep(0.2)
+    try: peer.send(b"ping")
+    except OSError: pass"#;
     dir.write("feed.py", feed);
     dir.write("subscriber.py", subscriber);
     for (attempts, is_warned) in [(1, true), (9, false)] {

@@ -17,6 +17,8 @@ const ERROR_WORDS: [&str; 4] = ["raise", "throw", "check=", "check_"];
 const OPERATORS: [&str; 7] = ["==", "!=", "<=", ">=", " < ", " > ", " not in "];
 /// The shell's commands that succeed whatever they are given.
 const SUCCESSES: [&str; 5] = ["echo", "printf", "true", ":", "sleep"];
+/// These do so at the end of a pipe.
+const FILTERS: [&str; 9] = ["cat", "cut", "head", "sort", "tail", "tee", "tr", "uniq", "wc"];
 /// These only give a status, so a line with nothing else has no other purpose.
 const COMPARISONS: [&str; 6] = ["[ ", "[[ ", "test ", "grep -q", "cmp ", "diff "];
 /// The status of a comparison may reach the caller through a line that begins with one of these.
@@ -36,9 +38,18 @@ pub(super) fn warnings(commands: &CommandSpec) -> BTreeSet<Warning> {
         for text in texts.iter().filter(|text| !text.contains(" -e")) {
             let words = text.split([' ', '\n', '\'', '"']).map(|word| word.trim_start_matches("{here}/"));
             warnings.extend(words.filter_map(|name| of_script(&commands.folder, name, is_verdict)));
+            let inline = inline_script(text).filter(|_| is_verdict);
+            warnings.extend(inline.and_then(|script| of_shell("test.finally", script, true)));
         }
     }
     warnings
+}
+
+/// The quoted script of `sh -c`.
+fn inline_script(command: &str) -> Option<&str> {
+    let (shell, quoted) = command.trim().split_once(" -c ")?;
+    let script = ['\'', '"'].iter().find_map(|quote| quoted.strip_prefix(*quote)?.strip_suffix(*quote))?;
+    ["sh", "bash", "dash"].contains(&shell.rsplit('/').next()?).then_some(script)
 }
 
 fn of_script(folder: &Path, name: &str, is_verdict: bool) -> Option<Warning> {
@@ -61,9 +72,9 @@ fn of_shell(name: &str, script: &str, is_verdict: bool) -> Option<Warning> {
     if script.lines().map(str::trim).any(stops_at_errors) {
         return None;
     }
-    if let Some(line) = lost_comparison(script) {
+    if let Some(line) = lost_comparison(script, is_verdict) {
         let what = format!("the comparison in line {line} of `{name}` cannot fail the test");
-        return Some((what, "begin the script with `set -e`"));
+        return Some((what, "begin the script with `set -e`, or add `|| exit 1`"));
     }
     let what = format!("`{name}` always exits with status 0");
     (is_verdict && always_succeeds(script))
@@ -108,20 +119,29 @@ fn only_compares(script: &str, module: impl Fn(&str) -> Option<String>) -> bool 
 fn always_succeeds(script: &str) -> bool {
     let lines = Vec::from_iter(statements(script).map(|(_, line)| line).filter(|line| *line != "exit 0"));
     let may_leave = |line: &&str| {
-        has_any(line, &CHECK_WORDS) || has_any(line, &["exec ", "source "]) || line.starts_with(". ")
+        has_any(line, &CHECK_WORDS)
+            || has_any(line, &["exec ", "source ", "pipefail"])
+            || line.starts_with(". ")
     };
     let is_continued = lines.iter().rev().nth(1).is_some_and(|line| line.ends_with(['\\', '&', '|']));
     let Some(last) = lines.last().and_then(|line| line.rsplit("||").next()?.rsplit(';').next()) else {
         return false;
     };
-    let is_success = last.split_whitespace().next().is_some_and(|word| SUCCESSES.contains(&word));
-    is_success && !has_any(last, &["&&", "|"]) && !is_continued && !lines.iter().any(may_leave)
+    let (programs, command) = match last.rsplit_once('|') {
+        Some((_, filter)) => (&FILTERS[..], filter),
+        None => (&SUCCESSES[..], last),
+    };
+    let is_success = command.split_whitespace().next().is_some_and(|word| programs.contains(&word));
+    is_success && !last.contains("&&") && !is_continued && !lines.iter().any(may_leave)
 }
 
 /// The number of the first line of a shell script whose comparison the next command overrides.
-fn lost_comparison(script: &str) -> Option<usize> {
+fn lost_comparison(script: &str, is_verdict: bool) -> Option<usize> {
     let commands = Vec::from_iter(statements(script));
-    let is_lost = |pair: &&[(usize, &str)]| is_bare_comparison(pair[0].1) && overrides_status(pair[1].1);
+    // Beside a real check, a comparison may well decide about a message alone.
+    let has_no_check = is_verdict && !has_any(script, &CHECK_WORDS);
+    let is_unused = |line: &str| is_bare_comparison(line) || has_no_check && only_prints(line);
+    let is_lost = |pair: &&[(usize, &str)]| is_unused(pair[0].1) && overrides_status(pair[1].1);
     commands.windows(2).find(is_lost).map(|pair| pair[0].0)
 }
 
@@ -134,6 +154,11 @@ fn stops_at_errors(line: &str) -> bool {
 fn is_bare_comparison(line: &str) -> bool {
     let goes_on = ["&&", "||", ";", ">", "|"].iter().any(|it| line.contains(it)) || line.ends_with('\\');
     COMPARISONS.iter().any(|start| line.starts_with(start)) && !goes_on
+}
+
+fn only_prints(line: &str) -> bool {
+    let halves = line.split_once(" && echo ");
+    halves.is_some_and(|(test, message)| is_bare_comparison(test) && !has_any(message, &["&&", ";", ">"]))
 }
 
 fn overrides_status(line: &str) -> bool {
@@ -173,6 +198,8 @@ mod tests {
             ("audit &&\n  echo good", false),
             ("audit || exit 1\necho done", false),
             ("echo 1 | audit", false),
+            ("sort ids | uniq -d", true),
+            ("set -o pipefail; audit | tee log", false),
         ] {
             assert_eq!(always_succeeds(script), expected, "{script}");
         }

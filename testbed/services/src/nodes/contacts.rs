@@ -23,8 +23,8 @@ const REDIS_REFUSALS: [&str; 7] =
 pub(crate) struct ContactLog {
     /// The latest connection or message from one machine to another.
     links: BTreeMap<(IpAddr, IpAddr), Time>,
-    /// The first connection from one machine to another.
-    first_calls: BTreeMap<(IpAddr, IpAddr), Time>,
+    /// The first and the latest connection from one machine to another.
+    connections: BTreeMap<(IpAddr, IpAddr), (Time, Time)>,
     servers: BTreeMap<SocketAddr, ServerContacts>,
     /// The machines that have begun a connection.
     callers: BTreeSet<Address>,
@@ -155,7 +155,7 @@ impl ContactLog {
         self.callers.insert(from);
         if let Some(to) = to.filter(|to| is_other_machine(from, to.ip())) {
             self.links.insert((ip_of(from), to.ip()), moment.now);
-            self.first_calls.entry((ip_of(from), to.ip())).or_insert(moment.now);
+            self.connections.entry((ip_of(from), to.ip())).or_insert((moment.now, moment.now)).1 = moment.now;
             self.call(to, moment);
         }
     }
@@ -245,8 +245,9 @@ impl ContactLog {
         self.callers.contains(&node.into())
     }
 
-    pub(crate) fn first_call(&self, from: NodeId, to: NodeId) -> Option<Time> {
-        self.first_calls.get(&(ip_of(from.into()), ip_of(to.into()))).copied()
+    /// The times of the first and the latest connection that a node has begun to another.
+    pub(crate) fn connections(&self, from: NodeId, to: NodeId) -> Option<(Time, Time)> {
+        self.connections.get(&(ip_of(from.into()), ip_of(to.into()))).copied()
     }
 
     pub(crate) fn last_contact(&self, from: NodeId, to: NodeId) -> Option<Time> {

@@ -107,6 +107,10 @@ static FAILED_CHECK: LazyLock<Regex> =
 /// An error as a field, as in `"ok":false`.
 static FAILED_REQUEST: LazyLock<Regex> = LazyLock::new(|| false_field("ok|success"));
 
+/// A score, as in `3/4 passed` or `passed 3 of 4`.
+static SCORE: LazyLock<Regex> =
+    LazyLock::new(|| Regex::new(r"(\d+) ?(?:/|of|out of) ?(\d+)").expect("this is a regular expression"));
+
 fn false_field(names: &str) -> Regex {
     Regex::new(&format!(r#"\b({names})["':=? ]{{1,4}}(false|no)\b"#))
         .expect("the parts form a regular expression")
@@ -164,6 +168,12 @@ fn has_false_field(line: &str, field: &Regex) -> bool {
     has_any(line, &["false", "no"]) && field.is_match(line)
 }
 
+fn has_low_score(line: &str) -> bool {
+    // A runner numbers its tests in the same form, but in brackets.
+    let is_summary = line.contains("passed") && !line.contains('[');
+    is_summary && SCORE.captures(line).is_some_and(|score| score[1] != score[2])
+}
+
 impl Complaints {
     /// Takes a line of any process.
     pub(super) fn read_for_death(&mut self, line: &str) {
@@ -177,8 +187,12 @@ impl Complaints {
         let lower = line.to_ascii_lowercase();
         // Test runners print their verdict in capitals.
         let is_failed_test = || line.contains("FAIL") && reports_any(&lower, &["fail"]);
-        let is_verdict =
-            || is_failed_test() || reports_any(&lower, &VERDICTS) || has_false_field(&lower, &FAILED_CHECK);
+        let is_verdict = || {
+            is_failed_test()
+                || reports_any(&lower, &VERDICTS)
+                || has_false_field(&lower, &FAILED_CHECK)
+                || has_low_score(&lower)
+        };
         if self.verdict.is_none() && !has_any(&lower, &NETWORK_WORDS) && is_verdict() {
             self.verdict = Some(shown(line));
         }

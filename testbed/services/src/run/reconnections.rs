@@ -1,9 +1,14 @@
 //! Tells whether a service has come back to a server that restarted. If not, it may stay up and do nothing.
 
+use std::time::Duration;
+
 use contract::NodeId;
 use harness::report::BasisFact;
 
 use crate::nodes::deployment::Deployment;
+
+/// A caller gets this time to notice a restart.
+const RECONNECTION_TIME: Duration = Duration::from_secs(1);
 
 /// The facts about the servers that a node's present process has called before their restarts.
 pub(super) fn of_node(deployment: &Deployment, caller: NodeId) -> Vec<BasisFact> {
@@ -17,7 +22,7 @@ pub(super) fn of_node(deployment: &Deployment, caller: NodeId) -> Vec<BasisFact>
     let mut facts = Vec::new();
     for server in expander.nodes().filter(|server| name_of(*server) != name_of(caller)) {
         let Some(restart) = start_of(server) else { continue };
-        let has_called = contacts.first_call(caller, server).is_some_and(|first| first < restart);
+        let has_called = contacts.connections(caller, server).is_some_and(|(first, _)| first < restart);
         // A call of the start-up alone, such as for a setting, needs no repeat.
         let last_use = contacts.last_contact(caller, server).max(contacts.last_contact(server, caller));
         if caller_start >= restart || !has_called || last_use < Some(lifecycle.load_start.get()) {
@@ -28,9 +33,14 @@ pub(super) fn of_node(deployment: &Deployment, caller: NodeId) -> Vec<BasisFact>
         let last_request = contacts.ports_of(caller).filter_map(|(_, port)| port.last_call).max();
         let is_idle = last_request.is_some_and(|last| last < restart);
         let names = (name_of(caller).clone(), name_of(server).clone());
-        if replicas.any(|replica| contacts.last_contact(caller, replica) >= Some(restart)) {
+        // The caller's own messages prove nothing, because it may write to a dead connection.
+        let is_in_touch = |replica| {
+            contacts.connections(caller, replica).is_some_and(|(_, latest)| latest >= restart)
+                || contacts.last_contact(replica, caller) >= Some(restart)
+        };
+        if replicas.any(is_in_touch) {
             facts.push(BasisFact::Reconnected(names.0, names.1));
-        } else if !is_idle && lifecycle.is_calm(control.now()) {
+        } else if !is_idle && control.now() >= restart + RECONNECTION_TIME {
             facts.push(BasisFact::NotReconnected(names.0, names.1));
         }
     }
