@@ -63,6 +63,14 @@ fn of_script(folder: &Path, name: &str, is_verdict: bool) -> Option<Warning> {
         let what = format!("the tasks in line {line} of `{name}` cannot fail the test");
         return Some((what, "read their results, which hold their exceptions"));
     }
+    if returns_status_in_vain(&script) {
+        let what = format!("the result of `main()` in `{name}` cannot fail the test");
+        return Some((what, "exit with it"));
+    }
+    if let Some(line) = unchecked_wait(&script).filter(|_| is_verdict) {
+        let what = format!("the loop in line {line} of `{name}` cannot fail the test");
+        return Some((what, "fail when its attempts run out"));
+    }
     let module = |word: &str| fs::read_to_string(path.with_file_name(format!("{word}.{extension}"))).ok();
     let what = format!("no comparison in `{name}` can fail the test");
     (is_verdict && only_compares(&script, module)).then_some((what, "assert the result, or exit with it"))
@@ -78,7 +86,7 @@ fn of_shell(name: &str, script: &str, is_verdict: bool) -> Option<Warning> {
     }
     let what = format!("`{name}` always exits with status 0");
     (is_verdict && always_succeeds(script))
-        .then_some((what, "add `set -e`, or `exit 1` after a failed check"))
+        .then_some((what, "end it with the check itself, and pipe that nowhere"))
 }
 
 /// The lines that are no comments, with their numbers.
@@ -103,6 +111,24 @@ fn unread_future(script: &str) -> Option<usize> {
     statements(script)
         .find(|(_, line)| line.contains(".submit(") || is_bare_map(line))
         .map(|(number, _)| number)
+}
+
+/// Whether a script ends with a call of `main`, whose status it drops.
+fn returns_status_in_vain(script: &str) -> bool {
+    let is_call = |line: &str| matches!(line.rsplit(':').next().map(str::trim), Some("main()" | "main();"));
+    let mut lines = statements(script).map(|(_, line)| line);
+    let has_status = lines.any(|line| has_any(line, &["return 1", "return 0 if", "return False"]));
+    has_status && !has_any(script, &["exit", "Exit"]) && lines.last().is_some_and(|line| is_call(line))
+}
+
+/// The number of the line of a last loop that polls a few times, and after which nothing checks.
+fn unchecked_wait(script: &str) -> Option<usize> {
+    let lines = Vec::from_iter(statements(script));
+    let start = lines.iter().rposition(|(_, line)| line.starts_with("for ") && line.contains(" range("))?;
+    let rest_has = |words: &[&str]| lines[start..].iter().any(|(_, line)| has_any(line, words));
+    // A branch `else` may call a function that fails, and a caller may check a result.
+    let may_check = rest_has(&CHECK_WORDS) || rest_has(&ERROR_WORDS) || rest_has(&["else", "return"]);
+    (rest_has(&["break"]) && rest_has(&["sleep"]) && !may_check).then_some(lines[start].0)
 }
 
 /// Whether a script compares something, and has no way to fail on purpose. `module` reads a file beside it.
@@ -217,6 +243,21 @@ mod tests {
         ] {
             assert_eq!(only_compares(script, module), expected, "{script}");
         }
+    }
+
+    #[test]
+    fn the_status_of_main_needs_an_exit() {
+        let script = |end: &str| format!("def main():\n  if a: return 1\nif __name__ == '__main__': {end}");
+        assert!(returns_status_in_vain(&script("main()")));
+        assert!(!returns_status_in_vain(&script("sys.exit(main())")));
+        assert!(!returns_status_in_vain("def main(): assert a\nmain()"));
+    }
+
+    #[test]
+    fn a_wait_must_fail_when_it_ends() {
+        let wait = "assert a\nfor _ in range(9):\n  if b(): break\n  sleep(1)";
+        assert_eq!(unchecked_wait(wait), Some(2));
+        assert_eq!(unchecked_wait(&format!("{wait}\nassert b()")), None);
     }
 
     #[test]

@@ -22,16 +22,17 @@ pub(super) fn of_node(deployment: &Deployment, caller: NodeId) -> Vec<BasisFact>
     let mut facts = Vec::new();
     for server in expander.nodes().filter(|server| name_of(*server) != name_of(caller)) {
         let Some(restart) = start_of(server) else { continue };
-        let has_called = contacts.connections(caller, server).is_some_and(|(first, _)| first < restart);
+        let Some((first_call, last_call)) = contacts.connections(caller, server) else { continue };
         // A call of the start-up alone, such as for a setting, needs no repeat.
         let last_use = contacts.last_contact(caller, server).max(contacts.last_contact(server, caller));
-        if caller_start >= restart || !has_called || last_use < Some(lifecycle.load_start.get()) {
+        if caller_start >= restart || first_call >= restart || last_use < Some(lifecycle.load_start.get()) {
             continue;
         }
         let mut replicas = expander.nodes().filter(|node| name_of(*node) == name_of(server));
-        // A server may call others only on demand.
+        // A server may call others only on demand. With a connection for each request, it has none to lose.
+        let is_brief = last_use < Some(last_call + RECONNECTION_TIME);
         let last_request = contacts.ports_of(caller).filter_map(|(_, port)| port.last_call).max();
-        let is_idle = last_request.is_some_and(|last| last < restart);
+        let is_idle = last_request.is_some_and(|last| last < restart || is_brief);
         let names = (name_of(caller).clone(), name_of(server).clone());
         // The caller's own messages prove nothing, because it may write to a dead connection.
         let is_in_touch = |replica| {
