@@ -85,6 +85,7 @@ fn errors_and_missing_answers_without_a_fault_get_a_warning() {
         &["api-1 answered with errors while no fault was in force: HTTP/1.1 503"],
     );
     has(&out("hang", "item item health"), &["api-1 left calls unanswered"]);
+    has(&out("429", "item health"), &["api-1 answered with errors"]);
     has(&out("404", "item"), &["api-1 answered with errors"]);
     for healthy in [out("404", "item health"), out("200", "item health")] {
         assert!(!healthy.contains("warning     api"), "{healthy}");
@@ -288,4 +289,29 @@ while True:
         let out = run(&dir, &keys).exits(0).out;
         assert_eq!(out.contains("reader did not connect to feed again"), is_warned, "{out}");
     }
+}
+
+#[test]
+fn server_with_a_connection_for_each_request_has_none_to_lose() {
+    let Some(dir) = scenario("brief-connections", "") else { return };
+    let gateway = r#"
+import socket
+listener = socket.create_server(("", 80))
+while True:
+    peer = listener.accept()[0]
+    if peer.recv(9) == b"item": socket.create_connection(("api", 80)).send(b"GET /item")
+    peer.send(b"done")"#;
+    dir.write("api.py", API);
+    dir.write("gateway.py", gateway);
+    dir.write(
+        "ask.py",
+        "import socket, sys; socket.create_connection(('front', 80)).send(sys.argv[1].encode())",
+    );
+    let keys = "fault = [{ kind = 'kill', target = 'api-1', at = '1s', restart-after = '10ms' }]
+        service.api = { command = '/usr/bin/python3 -S api.py 200', ready.port = 80, restart = 'always' }
+        service.front = { command = '/usr/bin/python3 -S gateway.py', ready.port = 80 }
+        test.run = ['/usr/bin/python3 -S ask.py item', 'sleep 1.5']
+        test.finally = '/usr/bin/python3 -S ask.py health'";
+    let out = run(&dir, keys).exits(0).out;
+    assert!(out.contains("kill api-1") && !out.contains("did not connect"), "{out}");
 }

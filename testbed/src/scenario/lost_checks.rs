@@ -68,8 +68,9 @@ fn of_script(folder: &Path, name: &str, is_verdict: bool) -> Option<Warning> {
         return Some((what, "exit with it"));
     }
     if let Some(line) = unchecked_wait(&script).filter(|_| is_verdict) {
-        let what = format!("the loop in line {line} of `{name}` cannot fail the test");
-        return Some((what, "fail when its attempts run out"));
+        let what =
+            format!("the test passes even if the loop in line {line} of `{name}` runs out of attempts");
+        return Some((what, "check the result after the loop"));
     }
     let module = |word: &str| fs::read_to_string(path.with_file_name(format!("{word}.{extension}"))).ok();
     let what = format!("no comparison in `{name}` can fail the test");
@@ -86,7 +87,7 @@ fn of_shell(name: &str, script: &str, is_verdict: bool) -> Option<Warning> {
     }
     let what = format!("`{name}` always exits with status 0");
     (is_verdict && always_succeeds(script))
-        .then_some((what, "end it with the check itself, and pipe that nowhere"))
+        .then_some((what, "end it with a command that fails on a wrong result"))
 }
 
 /// The lines that are no comments, with their numbers.
@@ -118,17 +119,19 @@ fn returns_status_in_vain(script: &str) -> bool {
     let is_call = |line: &str| matches!(line.rsplit(':').next().map(str::trim), Some("main()" | "main();"));
     let mut lines = statements(script).map(|(_, line)| line);
     let has_status = lines.any(|line| has_any(line, &["return 1", "return 0 if", "return False"]));
-    has_status && !has_any(script, &["exit", "Exit"]) && lines.last().is_some_and(|line| is_call(line))
+    has_status && !has_any(script, &["exit", "Exit"]) && lines.last().is_some_and(is_call)
 }
 
 /// The number of the line of a last loop that polls a few times, and after which nothing checks.
 fn unchecked_wait(script: &str) -> Option<usize> {
     let lines = Vec::from_iter(statements(script));
     let start = lines.iter().rposition(|(_, line)| line.starts_with("for ") && line.contains(" range("))?;
-    let rest_has = |words: &[&str]| lines[start..].iter().any(|(_, line)| has_any(line, words));
+    let has_from = |index: usize, words: &[&str]| lines[index..].iter().any(|(_, line)| has_any(line, words));
+    let success = start + lines[start..].iter().position(|(_, line)| line.contains("break"))?;
     // A branch `else` may call a function that fails, and a caller may check a result.
-    let may_check = rest_has(&CHECK_WORDS) || rest_has(&ERROR_WORDS) || rest_has(&["else", "return"]);
-    (rest_has(&["break"]) && rest_has(&["sleep"]) && !may_check).then_some(lines[start].0)
+    let may_check =
+        [&CHECK_WORDS[..], &ERROR_WORDS, &["else", "return"]].iter().any(|words| has_from(success, words));
+    (has_from(start, &["sleep"]) && !may_check).then_some(lines[start].0)
 }
 
 /// Whether a script compares something, and has no way to fail on purpose. `module` reads a file beside it.
@@ -257,6 +260,8 @@ mod tests {
     fn a_wait_must_fail_when_it_ends() {
         let wait = "assert a\nfor _ in range(9):\n  if b(): break\n  sleep(1)";
         assert_eq!(unchecked_wait(wait), Some(2));
+        let swallowed = "for _ in range(9):\n  try:\n    assert b()\n    break\n  except: sleep(1)";
+        assert_eq!(unchecked_wait(swallowed), Some(1));
         assert_eq!(unchecked_wait(&format!("{wait}\nassert b()")), None);
     }
 

@@ -109,6 +109,8 @@ fn reply_of(bytes: &[u8]) -> Option<Reply<'_>> {
     let start = bytes.get(.."HTTP/1.1 200".len()).filter(|start| start.starts_with(b"HTTP/1."))?;
     let text = str::from_utf8(start).ok()?;
     Some(match start["HTTP/1.1 ".len()] {
+        // This status blames the server's load, and not the request (RFC 6585, section 4).
+        b'4' if text.ends_with("429") => Reply::Error(text),
         b'4' => Reply::Rejection(text),
         b'5' => Reply::Error(text),
         _ => Reply::Success,
