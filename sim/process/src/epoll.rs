@@ -87,6 +87,12 @@ impl Epoll {
             || self.0.borrow().iter().filter_map(|watch| watch.description.upgrade()).any(leads_there)
     }
 
+    /// The descriptors whose input it waits for.
+    pub(crate) fn inputs(&self) -> Vec<i32> {
+        let wants_input = |watch: &&Watch| watch.events.is_some_and(|it| it & libc::EPOLLIN as u32 != 0);
+        self.0.borrow().iter().filter(wants_input).map(|watch| watch.number).collect()
+    }
+
     pub(crate) fn has_events(&self, thread: &Thread) -> bool {
         self.0.borrow().iter().any(|watch| watch.events(thread).is_some())
     }

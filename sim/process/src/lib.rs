@@ -83,6 +83,7 @@ mod socket;
 mod thread;
 mod timer;
 mod trace;
+mod waits;
 
 pub use binary::CodeSite;
 pub use changes::Changes;
@@ -98,3 +99,4 @@ pub use process::Exit;
 pub use scheduler::guest_cpu_time;
 pub use snapshot::MachineSnapshot;
 pub use trace::{can_hide_rdrand, cpu_model, missing_cpu_features};
+pub use waits::{Awaited, ThreadWait};

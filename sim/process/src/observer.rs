@@ -1,5 +1,6 @@
 //! The facts about guests that their owner may collect. Collecting them does not affect a run.
 
+use std::ffi::OsStr;
 use std::net::{SocketAddr, SocketAddrV4};
 use std::path::Path;
 use std::rc::Rc;
@@ -133,6 +134,28 @@ pub enum Observation<'a> {
     ChildExits(ChildExit<'a>),
     /// It runs [`STOP_FAULTS`](crate::STOP_FAULTS) with this argument.
     QuietRequest(&'a str),
+    /// It reads or maps a part of a file on the node's disk. The part may lie beyond the file's end.
+    Reads {
+        /// See [`sim::SimFile::id`].
+        file: u64,
+        /// The position of the first byte.
+        offset: u64,
+        /// The number of bytes.
+        len: u64,
+    },
+    /// It looks for this name in a folder of the node's disk.
+    LooksUp(&'a OsStr),
+    /// It lists this folder of the node's disk.
+    Lists(&'a Path),
+    /// It moves a file of the node's disk.
+    Renames {
+        /// See [`sim::SimFile::id`].
+        file: u64,
+        /// Its new path.
+        path: &'a Path,
+    },
+    /// An instruction raises a signal, such as `SIGSEGV`, that ends its process.
+    Crashes(&'a CodeSite),
 }
 
 /// The end of a process that another guest has started.

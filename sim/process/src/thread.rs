@@ -50,6 +50,8 @@ pub(crate) struct Thread {
     pub(crate) clear_at_exit: Cell<u64>,
     /// The probe that has failed in its latest call.
     pub(crate) failed_probe: Cell<Option<Gap>>,
+    /// The number and the arguments of the call that it is in.
+    pub(crate) call: Cell<Option<(u64, [u64; 6])>>,
 }
 
 impl Thread {
@@ -75,6 +77,7 @@ impl Thread {
             signals: PendingSignals::default(),
             clear_at_exit: Cell::new(0),
             failed_probe: Cell::new(None),
+            call: Cell::new(None),
         });
         let namesake = kernel.threads.borrow_mut().insert(id, Rc::clone(&thread));
         assert!(namesake.is_none(), "no two live threads have the id {id}");
@@ -113,7 +116,9 @@ impl Thread {
             };
             match request {
                 Request::Call { number, arguments } => {
+                    self.call.set(Some((number, arguments)));
                     calls::answer(kernel, self, number, arguments).await;
+                    self.call.set(None);
                     scheduler.end_call(self);
                     kernel.count_work(0);
                 }
@@ -124,6 +129,7 @@ impl Thread {
                     }
                     // A fault is fatal unless a handler can run at once.
                     if !self.can_handle(signal) {
+                        self.report_crash(kernel);
                         return Some(Exit::Signal(signal));
                     }
                     self.reset_one_time_handler(signal);
@@ -147,6 +153,14 @@ impl Thread {
         observer(Observation::Gap(&gap));
         if gap.is_probe && gap.error.is_some() {
             self.failed_probe.set(Some(gap));
+        }
+    }
+
+    fn report_crash(&self, kernel: &Kernel) {
+        if let Ok(address) = self.tracee.instruction_address()
+            && let Some(site) = kernel.first_site_in_function(self, &[address])
+        {
+            (kernel.observer)(Observation::Crashes(&site));
         }
     }
 

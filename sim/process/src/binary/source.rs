@@ -41,8 +41,12 @@ impl CodeSite {
 
     /// The name of its function. This reads no debug information.
     pub fn function(&self) -> String {
-        let name = self.binary.function_at(self.place.address).and_then(|function| function.name());
-        name.unwrap_or_else(|| "a function without a name".to_owned())
+        self.function_name().unwrap_or_else(|| "a function without a name".to_owned())
+    }
+
+    /// Like [`function`](Self::function), but `None` in a file without symbols.
+    pub fn function_name(&self) -> Option<String> {
+        self.binary.function_at(self.place.address)?.name()
     }
 
     /// Its function, its line if the file has that, and its place: `append (store.c:31, store+0x12f4)`.

@@ -49,6 +49,7 @@ use syscalls::Sysno;
 
 use self::arguments::Fd;
 pub(crate) use self::filter::FILTER;
+pub(crate) use self::poll::PollFd;
 use self::row::{Mark, Status};
 pub(crate) use self::strace::name as call_name;
 use crate::abi::Ptr;

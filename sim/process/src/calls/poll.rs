@@ -13,8 +13,8 @@ use crate::epoll::{Epoll, EpollEvent};
 /// `struct pollfd` of `include/uapi/asm-generic/poll.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
-pub(super) struct PollFd {
-    descriptor: i32,
+pub(crate) struct PollFd {
+    pub(crate) descriptor: i32,
     wanted: i16,
     ready: i16,
 }

@@ -10,6 +10,7 @@ use sim::{Attributes, FileKind};
 
 use super::volume::stored_child;
 use super::{Caller, Entry, Inode, Location, Storage, Volume};
+use crate::observer::Observation;
 
 fn volume_of(entry: &Entry) -> nix::Result<&Rc<Volume>> {
     entry.inode.volume.as_ref().ok_or(Errno::EACCES)
@@ -231,7 +232,7 @@ impl Caller<'_> {
             self.require_removable(target, source.inode.is_folder())?;
             self.require_empty(target)?;
         }
-        source.copy_up(self.base())?;
+        let file = source.copy_up(self.base())?.id();
         let new_path = self.prepare_name(to)?;
         self.hide_in_base(from)?;
         volume_of(source)?.fs.move_entry(&source.stored_path(), &new_path);
@@ -240,6 +241,7 @@ impl Caller<'_> {
         }
         source.detach();
         self.finish_move(source, from, to);
+        volume_of(source)?.observe(Observation::Renames { file, path: &source.path() });
         Ok(())
     }
 

@@ -16,6 +16,7 @@ use crate::credentials::{Credentials, ROOT_ID};
 use crate::descriptor::Description;
 use crate::gap::{Feature, Gap};
 use crate::kernel::Kernel;
+use crate::observer::Observation;
 use crate::process::{INIT, UMASK};
 use crate::procfs::{self, KernelFile};
 use crate::thread::Thread;
@@ -187,7 +188,10 @@ impl<'a> Caller<'a> {
             b"." => Ok(Rc::clone(folder)),
             b".." => Ok(folder.parent()),
             long if long.len() > NAME_MAX => Err(Errno::ENAMETOOLONG),
-            _ if folder.inode.volume.is_some() => folder.child(self.base(), name),
+            _ if let Some(volume) = &folder.inode.volume => {
+                volume.observe(Observation::LooksUp(name));
+                folder.child(self.base(), name)
+            }
             _ => folder.cached(name).map_or_else(|| self.lookup_in_kernel(folder, name), Ok),
         }
     }
@@ -219,8 +223,10 @@ impl<'a> Caller<'a> {
             return Err(Errno::ENOENT);
         }
         let mut entries = folder.list(self.base())?;
-        if folder.inode.volume.is_none() {
-            let path = folder.path();
+        let path = folder.path();
+        if let Some(volume) = &folder.inode.volume {
+            volume.observe(Observation::Lists(&path));
+        } else {
             for (name, file) in procfs::list(self, &path) {
                 let inode = Inode::of_kernel(&path.join(&name), file);
                 entries.insert(name.into(), (&*inode).into());

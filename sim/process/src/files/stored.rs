@@ -32,6 +32,7 @@ impl StoredFile {
 
     pub(super) async fn read(&self, offset: u64, len: usize) -> nix::Result<Vec<u8>> {
         self.collect_stores(offset..offset + len as u64);
+        self.volume.observe(Observation::Reads { file: self.file.id(), offset, len: len as u64 });
         self.read_disk(offset, len).await
     }
 
@@ -148,6 +149,7 @@ impl StoredFile {
 
     /// Brings the content into the page cache, as a first mapping needs it. That takes time, and may fail.
     pub(crate) async fn load(&self) -> nix::Result<()> {
+        self.volume.observe(Observation::Reads { file: self.file.id(), offset: 0, len: SIZE_MAX });
         if self.mirror().is_none() {
             for offset in self.parts() {
                 self.read_disk(offset, PART_BYTES as usize).await?;

@@ -19,6 +19,7 @@ mod unix;
 mod unix_queue;
 
 use std::cell::{Cell, RefCell};
+use std::net::SocketAddr;
 use std::ops::Range;
 use std::rc::Rc;
 
@@ -315,6 +316,11 @@ pub(crate) trait Socket {
 
     /// `SO_PEERCRED`.
     fn peer_identity(&self) -> Option<Identity> {
+        None
+    }
+
+    /// Its own port and its peer's address in the simulated network, if it is a TCP connection.
+    fn ends(&self) -> Option<(u16, SocketAddr)> {
         None
     }
 

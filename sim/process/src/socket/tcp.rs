@@ -1,6 +1,7 @@
 //! TCP sockets (tcp(7)).
 
 use std::cell::{Cell, RefCell};
+use std::net::SocketAddr;
 use std::rc::{Rc, Weak};
 
 use nix::errno::Errno;
@@ -303,6 +304,10 @@ impl Socket for TcpSocket {
 
     fn unsent(&self) -> usize {
         self.connection().map_or(0, |connection| connection.unsent())
+    }
+
+    fn ends(&self) -> Option<(u16, SocketAddr)> {
+        Some((self.endpoint.local.get().port(), self.endpoint.peer.get()?))
     }
 
     fn apply_options(&self) {

@@ -162,6 +162,11 @@ impl Tracee {
         sys::fault_address(self.thread)
     }
 
+    /// After a [`Stop::Fault`]: the address of the instruction.
+    pub(crate) fn instruction_address(&self) -> nix::Result<u64> {
+        Ok(ptrace::getregs(self.thread)?.rip)
+    }
+
     /// Lets `inject` make [calls](Self::call) after a [`Stop::Fault`]. The thread then repeats its instruction.
     pub(crate) fn at_fault<T>(&self, inject: impl FnOnce() -> nix::Result<T>) -> nix::Result<T> {
         let faulted = ptrace::getregs(self.thread)?;
