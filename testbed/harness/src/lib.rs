@@ -48,7 +48,7 @@ pub use harness::Harness;
 pub use harness::context::{RunContext, RunResult, TraceSink};
 pub use harness::recording::NotRecorded;
 pub use harness::system::{
-    Laggard, Phases, Recovery, Remains, Review, System, SystemProfile, inject, node_taken_down,
+    Laggard, Phases, Recovery, Remains, Review, System, SystemProfile, inject, inject_fault, node_taken_down,
 };
 pub use harness::vacuity::{SHORT_PRELOAD, SILENCE};
 pub use history::order::RequestOf;

@@ -14,7 +14,7 @@ use harness::report::panics::Caught;
 use harness::report::{Ending, Violation};
 use harness::spec::RunSpec;
 use harness::spec::plan::Kind;
-use harness::{Harness, Recovery, Remains, System, SystemProfile, inject, node_taken_down};
+use harness::{Harness, Recovery, Remains, System, SystemProfile, inject_fault, node_taken_down};
 use program::{Machine, Packet, Runtime, Shared, WatchedRun};
 use sim::fault::Fault;
 use sim::{Event, Injected, World};
@@ -290,11 +290,11 @@ impl Nodes for ProgramCluster {
         self.machines.by_address.borrow().contains_key(&node.into())
     }
 
-    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<Sentence>) {
         if let Some(node) = node_taken_down(fault) {
             self.end_node(node);
         }
-        inject(&self.world, fault)
+        inject_fault(&self.world, fault)
     }
 
     fn recover(&mut self, injected: Injected) {

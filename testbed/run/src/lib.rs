@@ -18,7 +18,7 @@ pub use harness::sql;
 #[expect(deprecated, reason = "a released path")]
 pub use harness::{
     Agenda, Harness, Measurements, Named, NotRecorded, Recorded, Request, RequestOf, RunContext, RunResult,
-    RunSpec, SystemUnderTest, TraceSink, TransactionHistory, inject, node_taken_down,
+    RunSpec, SystemUnderTest, TraceSink, TransactionHistory, inject, inject_fault, node_taken_down,
 };
 pub use harness::{
     EndedOperation, Laggard, Phases, Recovery, Remains, Review, SHORT_PRELOAD, System, SystemProfile,

@@ -24,6 +24,8 @@ pub struct GuestRecord {
     pub path_on_node: Option<fn(&str) -> PathBuf>,
     /// The possible causes of the failure.
     pub clues: Vec<Clue>,
+    /// The times of the faults that a story tells, even if nothing links them to the failure.
+    pub notable_faults: Vec<Time>,
     files: VecDeque<FileUse>,
     file_bytes: usize,
 }
@@ -52,7 +54,7 @@ pub enum GuestMessage {
     Datagram(Bytes),
 }
 
-/// A write or a sync.
+/// A write, a sync or a rename.
 #[non_exhaustive]
 pub struct FileUse {
     /// Its time.
@@ -76,6 +78,8 @@ pub enum FileAction {
     Sync(Range<u64>),
     /// Its sync fails.
     FailedSync,
+    /// It gives the file this absolute path.
+    Rename(Box<str>),
 }
 
 /// A possible cause of a failure, such as a lost write or a stalled thread.

@@ -104,8 +104,9 @@ impl<S: FaultTarget> Nodes for Adapter<'_, S> {
         self
     }
 
-    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
-        self.get_mut().inject(fault)
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<timeline::Sentence>) {
+        let (injected, damage) = self.get_mut().inject(fault);
+        (injected, damage.map(Into::into))
     }
 
     fn recover(&mut self, injected: Injected) {

@@ -1,6 +1,6 @@
 //! The observers that a caller attaches to a run, and the result that it gets back.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::rc::Rc;
@@ -17,7 +17,8 @@ use crate::history::records::TransactionHistory;
 use crate::report::limit::Unfinished;
 use crate::report::measurements::Measurements;
 use crate::report::{
-    Basis, Ending, Fact, FaultLog, Fired, GuestReport, NodeAnswers, Report, RunWarning, lasting,
+    Basis, Ending, Fact, FaultLog, Fired, FiredFault, GuestReport, NodeActivity, NodeAnswers, Report,
+    RunWarning, lasting,
 };
 use crate::shell::Shell;
 use crate::watch::coverage::Coverage;
@@ -51,6 +52,8 @@ pub struct RunContext {
     pub stop_at: Option<Time>,
     /// Gets the simulated time before each poll of the limits, and [`Time::FAR`] once only the checks remain.
     pub reached: Rc<Cell<Time>>,
+    /// Gets the state of each node of Linux programs now and then, and when a limit ends the run.
+    pub activities: Option<Rc<RefCell<Vec<NodeActivity>>>>,
 }
 
 impl RunContext {
@@ -78,6 +81,7 @@ impl RunContext {
             functions,
             stop_at,
             reached: Rc::default(),
+            activities: None,
         }
     }
 
@@ -133,6 +137,11 @@ impl RunResult {
     /// A time of this run as a time of its spec.
     pub fn spec_time(&self, at: Time) -> Time {
         Time::ZERO + at.since(self.load_start)
+    }
+
+    /// The faults that had an effect before its violation, or in the whole run.
+    pub fn strikes(&self) -> impl Iterator<Item = &FiredFault> {
+        self.faults.strikes(self.violated_at.unwrap_or(Time::FAR))
     }
 
     /// How often the run reached each of the [`SITUATIONS`](crate::report::SITUATIONS), and each situation that its

@@ -130,6 +130,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             functions: _,
             stop_at,
             reached,
+            activities: _,
         } = context;
         let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
         let world = World::with_settings(&config, &spec.settings);

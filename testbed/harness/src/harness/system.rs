@@ -206,19 +206,36 @@ pub fn node_taken_down(fault: &Fault) -> Option<NodeId> {
     }
 }
 
-/// Injects a fault into a world, and describes the data that it destroyed. [`Nodes::inject`] returns this result.
+/// Like [`inject_fault`], with the exact words of a trace.
 pub fn inject<M: Clone + Hash + WireSize>(world: &World<M>, fault: &Fault) -> (Injected, Option<String>) {
+    let (injected, damage) = inject_fault(world, fault);
+    (injected, damage.as_ref().map(Sentence::to_string))
+}
+
+/// Injects a fault into a world, and describes the data that it destroyed. [`Nodes::inject`] returns this result.
+pub fn inject_fault<M: Clone + Hash + WireSize>(
+    world: &World<M>,
+    fault: &Fault,
+) -> (Injected, Option<Sentence>) {
     let before = world.stats().lost;
     let injected = world.inject(fault);
     if node_taken_down(fault).is_none() {
         return (injected, None);
     }
     if let Fault::LostFile(lost) = fault {
-        return (injected, lost.path(world).map(|path| format!("/{path}")));
+        return (injected, lost.path(world).map(|path| format!("/{path}").into()));
     }
     let after = world.stats().lost;
     let lost = |report: CrashReport| report.sectors_dropped + report.sectors_torn + report.sectors_garbage;
     let gone = lost(after) - lost(before);
     let unflushed = gone + after.sectors_kept - before.sectors_kept;
-    (injected, Some(format!("{gone} of {unflushed} un-flushed sectors lost")))
+    let exact = format!("{gone} of {unflushed} un-flushed sectors lost");
+    let plain = match (gone, after.directory_changes_lost - before.directory_changes_lost) {
+        (0, 0) => "no unflushed data lost".to_owned(),
+        (_, 0) => exact.clone(),
+        (0, 1) => "1 creation, rename or removal undone".to_owned(),
+        (0, names) => format!("{names} creations, renames or removals undone"),
+        (_, names) => format!("{exact}, and {names} of its creations, renames and removals undone"),
+    };
+    (injected, Some(Sentence::restated(exact, plain)))
 }

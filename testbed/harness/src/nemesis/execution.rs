@@ -187,7 +187,7 @@ impl Executor {
             let (injected, damage) = inject(&fault, node, details, context.system);
             let mut effect = fault_sentence(&fault);
             if let Some(damage) = damage {
-                effect.push(format!(", {damage}"));
+                effect.push(sentence!(", {damage}", damage));
             }
             effects.push(effect);
             active.push(ActiveFault { kind: action.kind, fault, node, injected });
@@ -274,7 +274,7 @@ fn inject(
     node: Option<NodeId>,
     details: &FaultDetails,
     system: &mut dyn Nodes,
-) -> (Injected, Option<String>) {
+) -> (Injected, Option<Sentence>) {
     const ADMITTED: &str = "a fault with a pattern is admitted only if the system lists its files";
     let Some((node, pattern)) = node.zip(details.files.as_ref()) else { return system.inject(fault) };
     let files = system.capabilities().files.expect(ADMITTED);
@@ -283,5 +283,5 @@ fn inject(
     files.confine_damage(node, Some(paths));
     let (injected, damage) = system.inject(fault);
     system.capabilities().files.expect(ADMITTED).confine_damage(node, None);
-    (injected, damage.or_else(|| Some(format!("within {pattern}"))))
+    (injected, damage.or_else(|| Some(format!("within {pattern}").into())))
 }

@@ -112,8 +112,8 @@ pub trait Nodes {
     /// Whether a node is up.
     fn is_up(&self, node: NodeId) -> bool;
 
-    /// Injects a fault, and describes the data that it destroyed. See [`inject`](crate::inject).
-    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>);
+    /// Injects a fault, and describes the data that it destroyed. See [`inject_fault`](crate::inject_fault).
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<timeline::Sentence>);
 
     /// Heals a fault.
     fn recover(&mut self, injected: Injected);

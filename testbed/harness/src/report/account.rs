@@ -16,6 +16,9 @@ pub struct Account {
     pub facts: Vec<Fact>,
     /// The names of the nodes.
     pub names: NodeNames,
+    /// The violation's short signature, if that differs from its full one. It lies here to keep a violation small.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) short_signature: Option<String>,
 }
 
 /// An [`Account`] as finished text.
@@ -93,7 +96,7 @@ mod tests {
             [
                 "the last output of db-1:",
                 &format!("  {LINE}"),
-                "a power loss undid this, which may be the cause:",
+                "a power loss undid this:",
                 "  db-1 wrote 8 bytes to /n1 at offset 0, at 0.0010 s",
                 "  the fsync of that file began at 2.3456 s, but had not finished when db-1 lost power at 2.3457 s",
             ]

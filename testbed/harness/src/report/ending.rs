@@ -42,7 +42,7 @@ pub struct Violation {
     pub subjects: Box<Subjects>,
     /// The check's name.
     pub check: String,
-    /// Equal for violations that count as one finding.
+    /// Equal for violations that count as one finding. See also [`short_signature`](Self::short_signature).
     pub signature: String,
     /// What is wrong, in one exact sentence.
     pub message: String,
@@ -134,6 +134,22 @@ impl Violation {
         Self { signature: format!("{}/{shape}", self.check), ..self }
     }
 
+    /// Gives it a finer shape. Its present signature stays its [short](Self::short_signature) one.
+    pub fn with_finer_shape(mut self, shape: impl Display) -> Self {
+        self.account.short_signature = Some(self.short_signature().to_owned());
+        self.with_shape(shape)
+    }
+
+    /// The signature as 0.4.0 defines it, which names neither a test nor a fatal error. [`Finding`] and JSON have this one.
+    pub fn short_signature(&self) -> &str {
+        self.account.short_signature.as_deref().unwrap_or(&self.signature)
+    }
+
+    /// Its [traces of faults](Fact::is_trace_of_fault).
+    pub fn traces_of_faults(&self) -> impl Iterator<Item = &Fact> {
+        self.account.facts.iter().filter(|fact| fact.is_trace_of_fault())
+    }
+
     /// Adds lines of plain words to its evidence.
     pub fn with_evidence(self, evidence: Vec<String>) -> Self {
         self.with_facts(evidence)
@@ -215,7 +231,9 @@ impl From<Finding> for Violation {
 }
 
 impl From<Violation> for Finding {
-    fn from(Violation { check, message, evidence, signature, .. }: Violation) -> Self {
+    fn from(violation: Violation) -> Self {
+        let signature = violation.short_signature().to_owned();
+        let Violation { check, message, evidence, .. } = violation;
         Self { check, message, evidence, signature }
     }
 }

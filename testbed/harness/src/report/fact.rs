@@ -25,6 +25,10 @@ pub enum Fact {
     Window(OperationWindow),
     /// Code under test panicked.
     Assertion(FailedAssertion),
+    /// A thread waits on a connection whose other end has lost power. The effect's node is that end.
+    DeadConnection(FaultEffect),
+    /// The name of the rules by which the disks lose writes.
+    DiskModel(String),
 }
 
 /// The identity of a panic.
@@ -57,6 +61,9 @@ pub struct ProgramExit {
     pub status: Option<u8>,
     /// Whether the scenario could allow the exit with `exits = true`.
     pub is_service: bool,
+    /// Whether the program has printed a fatal error.
+    #[serde(default)]
+    pub has_error: bool,
 }
 
 /// Lines that a program has printed. They are quoted as they are.
@@ -67,8 +74,11 @@ pub struct OutputExcerpt {
     pub source: Sentence,
     /// The lines before the last ones that look like errors.
     pub earlier_errors: Vec<String>,
-    /// The last lines.
+    /// The last lines, or those before the stack.
     pub last: Vec<String>,
+    /// The program's fatal error with its stack, if it has printed one.
+    #[serde(default)]
+    pub stack: Vec<String>,
 }
 
 /// What a fault did on a node, such as the stall of a thread.
@@ -86,14 +96,22 @@ pub struct FaultEffect {
 }
 
 impl Fact {
+    /// Whether it leads from a fault to its violation: lost data that the failure involves, or a dead connection.
+    pub fn is_trace_of_fault(&self) -> bool {
+        matches!(self, Self::LostWrite(_) | Self::DiskModel(_) | Self::DeadConnection(_))
+    }
+
     /// The lines that show it.
     pub fn lines(&self) -> Vec<Sentence> {
         match self {
             Self::Line(line) => vec![line.clone()],
             Self::LostWrite(lost) => headed(lost.heading(), lost.steps()),
+            Self::DiskModel(name) => vec![format!("disk model: {name}").into()],
             Self::Exit(exit) => exit.advice(),
             Self::Output(excerpt) => excerpt.lines(),
-            Self::Fault(effect) => headed(effect.statement.clone(), effect.details.clone()),
+            Self::Fault(effect) | Self::DeadConnection(effect) => {
+                headed(effect.statement.clone(), effect.details.clone())
+            }
             Self::Window(window) => window.operations.clone(),
             // The statement has its place and its whole message.
             Self::Assertion(_) => Vec::new(),
@@ -116,12 +134,12 @@ fn headed(heading: Sentence, details: impl IntoIterator<Item = Sentence>) -> Vec
 impl ProgramExit {
     /// Creates the fact from its fields.
     pub fn new(node: NodeId, status: Option<u8>, is_service: bool) -> Self {
-        Self { node, status, is_service }
+        Self { node, status, is_service, has_error: false }
     }
 
     /// The violation's statement names the exit already. A status of 0 is more often a mistake of the scenario.
     fn advice(&self) -> Vec<Sentence> {
-        if self.status != Some(0) {
+        if self.status != Some(0) || self.has_error {
             return Vec::new();
         }
         let mut advice = vec!["A node's command must stay in the foreground.".into()];
@@ -135,11 +153,19 @@ impl ProgramExit {
 impl OutputExcerpt {
     /// Creates the fact from its fields.
     pub fn new(source: impl Into<Sentence>, earlier_errors: Vec<String>, last: Vec<String>) -> Self {
-        Self { source: source.into(), earlier_errors, last }
+        Self { source: source.into(), earlier_errors, last, stack: Vec::new() }
     }
 
     fn lines(&self) -> Vec<Sentence> {
-        let Self { source, earlier_errors, last } = self;
+        let Self { source, earlier_errors, last, stack } = self;
+        if !stack.is_empty() {
+            let heading = sentence!("the error of {source}, with its stack:", source);
+            let mut lines = headed(heading, stack.iter().map(Sentence::quote));
+            if !last.is_empty() {
+                lines.extend(headed("its output before that:".into(), last.iter().map(Sentence::quote)));
+            }
+            return lines;
+        }
         if last.is_empty() {
             return vec![sentence!("{source} printed nothing", source)];
         }

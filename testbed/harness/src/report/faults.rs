@@ -1,11 +1,13 @@
 //! The faults that fired and the situations that programs reached, as data. The released [`Fired`] derives from them.
 
+use std::collections::BTreeMap;
+
 use contract::Time;
 use serde::{Deserialize, Serialize};
 use timeline::{NodeNames, Sentence, sentence};
 
 use super::Fired;
-use crate::spec::plan::{Action, Cause};
+use crate::spec::plan::{Action, Cause, Kind, Length};
 
 /// The source of [`Report::fired`](super::Report::fired).
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -57,12 +59,45 @@ impl FaultLog {
         entries.sort_by_key(|entry| entry.at);
         entries
     }
+
+    /// The faults that had an effect up to a time.
+    pub fn strikes(&self, until: Time) -> impl DoubleEndedIterator<Item = &FiredFault> {
+        self.faults.iter().filter(move |fault| fault.at <= until && fault.kind().is_some())
+    }
+}
+
+/// Up to `most` of some faults, for a reader who lacks a shrunk run. Each kind gets a turn, and those that stop a node
+/// get more. Faults that only delay come in only if all fit.
+pub fn notable_faults<'a>(faults: impl Iterator<Item = &'a FiredFault>, most: usize) -> Vec<&'a FiredFault> {
+    let faults = Vec::from_iter(faults);
+    if faults.len() <= most {
+        return faults;
+    }
+    let has_only_delays = faults.iter().all(|fault| fault.kind().is_none_or(Kind::only_delays));
+    let mut later_of_kind = BTreeMap::new();
+    let mut ranked = Vec::new();
+    for fault in faults.into_iter().rev() {
+        let Some(kind) = fault.kind().filter(|kind| has_only_delays || !kind.only_delays()) else { continue };
+        let later: &mut u32 = later_of_kind.entry(kind).or_default();
+        let delay = if kind.info().length == Length::Restart { 0 } else { 2 };
+        ranked.push((*later + delay, fault));
+        *later += 1;
+    }
+    ranked.sort_by_key(|(turn, _)| *turn);
+    let mut chosen = Vec::from_iter(ranked.into_iter().take(most).map(|(_, fault)| fault));
+    chosen.sort_by_key(|fault| fault.at);
+    chosen
 }
 
 impl FiredFault {
     /// A fault whose time had come, without an action.
     pub fn new(at: Time, name: String, effect: Sentence) -> Self {
         Self { at, name, trigger: None, effect, action: None, cause: None }
+    }
+
+    /// The kind of its action. `None` if nothing happened, or if it is a branch.
+    pub fn kind(&self) -> Option<Kind> {
+        self.action.as_ref().map(|action| action.kind).filter(|kind| *kind != Kind::Branch)
     }
 
     /// The trigger or the time. Its `Display` is part of the trace.

@@ -21,6 +21,12 @@ pub struct LostWrite {
     pub operation: Option<Op>,
     /// When a node acknowledged that operation.
     pub acknowledged: Option<Time>,
+    /// When the node then read that part of the file, or looked for that name.
+    #[serde(default)]
+    pub read_at: Option<Time>,
+    /// Whether the node lost power in the reboot that follows its exit on a disk error, and not in a fault of its own.
+    #[serde(default)]
+    pub is_of_reboot: bool,
 }
 
 /// The kinds of lost changes. Paths are those that the node sees.
@@ -91,8 +97,7 @@ impl SyncState {
         }
     }
 
-    fn when_power_failed(self, node: NodeId, at: Time) -> Sentence {
-        let loss = sentence!("{node} lost power at {at}", node, at);
+    fn when_power_failed(self, loss: Sentence) -> Sentence {
         match self {
             Self::None => sentence!("no fsync of that file followed before {loss}", loss),
             Self::Missed(at) => sentence!("the sync at {at} covered another range, and {loss}", at, loss),
@@ -107,7 +112,7 @@ impl SyncState {
 impl LostWrite {
     /// A loss that concerns no client's operation.
     pub fn new(node: NodeId, at: Time, undone: Undone) -> Self {
-        Self { node, at, undone, operation: None, acknowledged: None }
+        Self { node, at, undone, operation: None, acknowledged: None, read_at: None, is_of_reboot: false }
     }
 
     /// The loss as a subject of a violation.
@@ -134,29 +139,32 @@ impl LostWrite {
     pub(super) fn heading(&self) -> Sentence {
         match (&self.operation, self.acknowledged) {
             (Some(op), Some(at)) => sentence!("{op} was acknowledged at {at}, and then lost:", op, at),
+            // A node may lose a value that it has not acknowledged, so the read says more.
+            _ if let Some(at) = self.read_at => {
+                sentence!("at {at}, {node} read what a power loss had undone:", at, node = self.node)
+            }
             (Some(op), None) => sentence!("the value of {op} was lost:", op),
-            (None, _) => "a power loss undid this, which may be the cause:".into(),
+            (None, _) => "a power loss undid this:".into(),
         }
     }
 
     /// What the node did, and why that did not last.
     pub(super) fn steps(&self) -> [Sentence; 2] {
         let Self { node, at, .. } = *self;
+        let occasion = if self.is_of_reboot { ", in the reboot after its exit on a disk error" } else { "" };
+        let loss = sentence!("{node} lost power at {at}{occasion}", node, at);
         let undone = |result: &str, change: &str, synced: &str| {
-            sentence!(
-                "{result} after {node} lost power at {at}: {change} needs an fsync of {synced}",
-                node,
-                at
-            )
+            sentence!("{result} after {loss}: {change} needs an fsync of {synced}", loss = loss.clone())
         };
         match &self.undone {
             Undone::Write { path, offset, bytes, at: written, sync } => [
                 sentence!(
-                    "{node} wrote {bytes} bytes to {path} at offset {offset}, at {written}",
+                    "{node} wrote {bytes} {unit} to {path} at offset {offset}, at {written}",
+                    unit = if *bytes == 1 { "byte" } else { "bytes" },
                     node,
                     written
                 ),
-                sync.when_power_failed(node, at),
+                sync.when_power_failed(loss),
             ],
             Undone::Creation { path, file_sync_suffices } => {
                 let synced = if *file_sync_suffices { "its file or its folder" } else { "its folder" };

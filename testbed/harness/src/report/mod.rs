@@ -1,6 +1,7 @@
 //! The result of a run: verdict, measurements and evidence.
 
 mod account;
+mod activity;
 mod answers;
 mod basis;
 pub mod cost;
@@ -31,12 +32,13 @@ pub use timeline::FindingKind;
 use timeline::{Sentence, sentence};
 
 pub use self::account::{Account, Explanation};
+pub use self::activity::{NodeActivity, NodeStage};
 pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
 pub use self::basis::{Basis, BasisFact, Doubt};
 pub use self::ending::{Ending, Violation};
 pub use self::fact::{Fact, FailedAssertion, FaultEffect, OperationWindow, OutputExcerpt, ProgramExit};
-pub use self::faults::{FaultLog, FiredFault, SituationCount};
+pub use self::faults::{FaultLog, FiredFault, SituationCount, notable_faults};
 use self::limit::Unfinished;
 pub use self::lost_write::{LostWrite, SyncState, Undone};
 pub use self::properties::{Properties, PropertyKind, PropertyRuns, PropertyStatus};
@@ -270,6 +272,10 @@ pub struct GuestReport {
     pub busy_loops: Vec<BusyLoop>,
     /// The length of the load, if a recovery has followed it.
     pub load: std::time::Duration,
+    /// After a violation: the losses that their nodes have read again, the latest read first. They may be harmless.
+    pub reread_losses: Vec<LostWrite>,
+    /// After a violation: the latest requests that had no answer when their server went down. They may be harmless.
+    pub cut_requests: Vec<Sentence>,
 }
 
 /// One sleep of a thread between two system calls.

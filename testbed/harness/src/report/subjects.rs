@@ -19,6 +19,12 @@ pub struct Subjects {
     /// The last lines of the commands that it concerns, in the programs' own words.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub output: Vec<String>,
+    /// The places in the stack of a command's fatal error, in the program's own words.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub frames: Vec<String>,
+    /// The words of that error that were also in the commands' latest messages. They may be names.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub message_words: BTreeSet<String>,
     /// The situations of `cluster.output.sometimes` that the run has reached.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub situations: BTreeSet<String>,

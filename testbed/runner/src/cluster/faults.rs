@@ -4,10 +4,11 @@ use contract::{Control, FsError, GroupId, Membership, NodeId, ProtocolOptions, R
 use harness::nemesis::{Calendar, Capabilities, Durability, Nodes, Requests, Stop};
 use harness::plan::Kind;
 use harness::stability::Connectivity;
-use harness::{inject, node_taken_down};
+use harness::{inject_fault, node_taken_down};
 use node::HostError;
 use sim::Injected;
 use sim::fault::Fault;
+use timeline::Sentence;
 
 use super::{ProtocolCluster, Server};
 
@@ -32,13 +33,13 @@ impl<R: Replica> Nodes for ProtocolCluster<R> {
         Some(Stop { why: failure.to_string(), corrupt: failure.is_corruption() || lost_a_file })
     }
 
-    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<Sentence>) {
         let down = node_taken_down(fault);
         if let Some(server) = down.and_then(|node| self.servers[node.slot()].take()) {
             self.past += server.stats();
             self.past_write_stalls += server.write_stalls();
         }
-        let struck = inject(&self.world, fault);
+        let struck = inject_fault(&self.world, fault);
         if let Some(node) = down {
             self.watches.all().iter().for_each(|watch| watch.went_down(node));
             self.sql.iter_mut().for_each(|sql| sql.stop_server(node));

@@ -181,6 +181,13 @@ impl Kind {
         matches!(self, Self::ThreadStall | Self::StallKill)
     }
 
+    /// Whether it only makes things slower or faster. Any other change of the timing may then do the same.
+    pub fn only_delays(self) -> bool {
+        use Kind::{ClockDrift, Reorder, SlowCpu, SlowDisk, SlowLink, SlowNode, Throttle};
+
+        matches!(self, ClockDrift | Reorder | SlowCpu | SlowDisk | SlowLink | SlowNode | Throttle)
+    }
+
     /// Whether it affects only messages.
     pub fn is_of_network(self) -> bool {
         self.info().scope != Scope::Nodes || matches!(self, Self::Swizzle | Self::SlowNode | Self::Redeliver)
