@@ -76,7 +76,7 @@ pub(super) struct Sending<'a> {
 /// A time, and the state of the faults.
 #[derive(Clone, Copy)]
 pub(super) struct Moment {
-    now: Time,
+    pub(super) now: Time,
     is_healed: bool,
     /// Whether no fault could explain an error, or a missing answer.
     is_calm: bool,

@@ -1,6 +1,6 @@
 //! The state of a run's services that outlives the crashes of their nodes.
 
-use std::cell::{RefCell, RefMut};
+use std::cell::{Cell, RefCell, RefMut};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddrV4;
 use std::path::Path;
@@ -8,9 +8,9 @@ use std::rc::{Rc, Weak};
 
 use contract::{NodeId, Time};
 use harness::nemesis::CallTraps;
-use harness::report::GuestReport;
+use harness::report::{GuestReport, NodeActivity, NodeStage};
 use harness::spec::{RecoverySpec, RunSpec};
-use process::{Container, Exit, FolderOrders, Linux, MappedFiles};
+use process::{CodeSite, Container, Exit, FolderOrders, Linux, MappedFiles};
 use program::Packet;
 use sim::World;
 use sim::code::{BusyLoop, FunctionCoverage};
@@ -24,13 +24,17 @@ use super::control::RunControl;
 use super::errands::Errands;
 use super::expansion::Expander;
 use super::gaps::GapLog;
-use super::lifecycle::Lifecycle;
+use super::lifecycle::{Health, Lifecycle, Phase};
 use super::output::OutputLog;
 use super::quiet::QuietPeriod;
+use super::recent_text::RecentText;
 use super::rehearsal_cache::Rehearsals;
+use super::runners::JunitReader;
 use super::stalls::StallLog;
 use super::symptoms::ChildFailures;
-use super::writes::WriteLedger;
+use super::transcript::FatalError;
+use super::waits::WaitLog;
+use super::writes::{Down, WriteLedger};
 
 /// Holds the parts that the machines of a run share. Each part has one job, and the file with its name.
 pub(crate) struct Deployment {
@@ -43,6 +47,8 @@ pub(crate) struct Deployment {
     pub(crate) stalls: StallLog,
     pub(crate) quiet: QuietPeriod,
     pub(crate) contacts: RefCell<ContactLog>,
+    pub(crate) waits: RefCell<WaitLog>,
+    pub(super) recent_text: RefCell<RecentText>,
     pub(crate) writes: RefCell<WriteLedger>,
     /// The error names an image that cannot be read.
     pub(crate) containers: Result<BTreeMap<NodeId, Container>, String>,
@@ -60,6 +66,8 @@ pub(crate) struct Deployment {
     pub(crate) new_loop: RefCell<Option<BusyLoop>>,
     /// See [`RunContext::functions`](harness::RunContext::functions).
     pub(crate) functions: Option<FunctionCoverage>,
+    /// Whether a command of the test has outlasted `test.timeout`.
+    pub(crate) has_test_timed_out: Cell<bool>,
     pub(crate) report: RefCell<GuestReport>,
 }
 
@@ -73,6 +81,11 @@ pub(crate) struct NodeState {
     pub(crate) listening: BTreeSet<SocketAddrV4>,
     /// When and how a process stopped the node, since its last start.
     pub(crate) exit: Option<(Time, Exit)>,
+    /// The error of the process that has failed last, since the node's last start.
+    pub(crate) fatal_error: Option<FatalError>,
+    /// When and where an instruction last killed one of its processes.
+    pub(crate) crash: Option<(Time, CodeSite)>,
+    pub(crate) junit: JunitReader,
     /// The calls that have met a failing or full disk, since its last start.
     pub(crate) disk_errors: u64,
     /// The syncs that it has completed.
@@ -103,6 +116,8 @@ impl Deployment {
             stalls: StallLog::new(&control),
             quiet: QuietPeriod::new(&lifecycle),
             contacts: RefCell::default(),
+            waits: RefCell::default(),
+            recent_text: RefCell::default(),
             writes: RefCell::new(WriteLedger::new(spec, recorder.clone())),
             containers: containers::of_run(commands),
             traps: Rc::default(),
@@ -114,6 +129,7 @@ impl Deployment {
             busy_loops: spec.busy_loops.clone(),
             new_loop: RefCell::default(),
             functions: None,
+            has_test_timed_out: Cell::new(false),
             report: RefCell::default(),
             control,
             expander,
@@ -131,24 +147,62 @@ impl Deployment {
         !self.node(node).is_set_up && self.expander.service(node).has_set_up()
     }
 
-    pub(crate) fn before_down(&self, node: NodeId) {
+    pub(crate) fn before_down(&self, node: NodeId, loses_power: bool) {
         let linux = self.node(node).linux.upgrade();
         if let Some(linux) = linux {
             linux.collect_stores();
         }
-        self.writes.borrow_mut().before_down(node, &self.control.disk(node));
+        self.writes.borrow_mut().before_down(node, loses_power, &self.control.disk(node));
     }
 
     pub(crate) fn after_down(&self, node: NodeId, lost_power: bool) {
-        self.writes.borrow_mut().after_down(node, self.control.now(), lost_power, &self.control.disk(node));
+        let down = match &*self.node(node) {
+            _ if !lost_power => Down::Kill,
+            state if state.exit.is_some() && state.disk_errors > 0 => Down::Reboot,
+            _ => Down::PowerLoss,
+        };
+        self.writes.borrow_mut().after_down(node, self.control.now(), down, &self.control.disk(node));
         self.stalls.after_down(node);
         self.lifecycle.after_down(node);
         let mut state = self.node(node);
         state.exit = None;
+        state.fatal_error = None;
         state.disk_errors = 0;
         if lost_power {
             state.mapped = MappedFiles::default();
         }
+    }
+
+    /// Keeps the calls in which the nodes' threads are, as evidence.
+    pub(crate) fn note_waits(&self) {
+        for (node, state) in self.nodes.borrow().iter() {
+            if let Some(linux) = state.linux.upgrade() {
+                self.waits.borrow_mut().note_threads(*node, linux.waits());
+            }
+        }
+    }
+
+    /// What each node is doing now.
+    pub(crate) fn activities(&self) -> Vec<NodeActivity> {
+        let activity = |node: NodeId| {
+            let status = self.lifecycle.status(node);
+            let is_test = self.expander.commands.test_on(node).is_some();
+            let stage = if is_test || status.health == Health::Healthy {
+                NodeStage::Running
+            } else if !status.is_running {
+                NodeStage::Waiting
+            } else if self.lifecycle.phase() == Phase::Load {
+                // Nothing probes a node during the load.
+                NodeStage::Running
+            } else {
+                NodeStage::Starting
+            };
+            let mut activity = NodeActivity::new(self.expander.names.of(node), stage);
+            activity.complaint.clone_from(&status.complaint);
+            activity.last_line = self.output.last_line(node.into());
+            activity
+        };
+        self.expander.nodes().map(activity).collect()
     }
 
     /// Writes a core file of each process of the nodes.

@@ -6,31 +6,13 @@ use harness::report::{OutputExcerpt, Violation};
 use harness::text::shown;
 use timeline::Sentence;
 
+use super::gist::{Severity, has_error_word, severity};
+use super::transcript::FatalError;
+
 const LAST_LINES: usize = 12;
 /// The first errors often give the cause, and the latest ones the reason for an exit.
 const FIRST_ERRORS: usize = 2;
 const LATEST_ERRORS: usize = 3;
-
-const ERROR_WORDS: [&str; 18] = [
-    "abort",
-    "assert",
-    "can't",
-    "cannot",
-    "corrupt",
-    "could not",
-    "denied",
-    "emerg",
-    "error",
-    "exception",
-    "fail",
-    "fatal",
-    "no such",
-    "not implemented",
-    "not supported",
-    "panic",
-    "unable",
-    "unsupported",
-];
 
 #[derive(Default)]
 pub(crate) struct Excerpt {
@@ -47,9 +29,8 @@ struct Line {
 }
 
 fn looks_like_error(line: &str) -> bool {
-    let line = line.to_ascii_lowercase();
     // An indented line belongs to a stack trace or to a page of help.
-    !line.starts_with(' ') && ERROR_WORDS.iter().any(|word| line.contains(word))
+    !line.starts_with(' ') && has_error_word(line)
 }
 
 impl Excerpt {
@@ -94,12 +75,33 @@ impl Excerpt {
         last.chain(self.earlier_errors.iter().rev()).map(String::as_str)
     }
 
-    /// Adds the last lines of `source` to a violation, and its earlier errors. Only those since the latest start become
-    /// subjects.
-    pub(crate) fn add_to(&self, violation: &mut Violation, source: impl Into<Sentence>) {
+    /// Adds the last lines of `source` to a violation, and its earlier errors. The stack of a `fatal` error takes their
+    /// place. Only the lines since the latest start become subjects.
+    pub(crate) fn add_to(
+        &self,
+        violation: &mut Violation,
+        source: impl Into<Sentence>,
+        fatal: Option<&FatalError>,
+    ) {
+        let errors = self.earlier_errors.iter().filter(|line| !is_remark(line)).cloned().collect();
         let last = self.last.iter().map(|line| line.text.clone()).collect();
-        violation.add(OutputExcerpt::new(source, self.earlier_errors.clone(), last));
+        let mut excerpt = OutputExcerpt::new(source, errors, last);
+        if let Some(fatal) = fatal.filter(|fatal| !fatal.stack.is_empty()) {
+            excerpt.stack.clone_from(&fatal.stack);
+            excerpt.last.clone_from(&fatal.context);
+        }
+        violation.add(excerpt);
         let last = self.last.iter().filter(|line| line.is_since_start).map(|line| &line.text);
         violation.subjects.output.extend(self.earlier_errors.iter().chain(last).cloned());
+        if let Some(FatalError { message, .. }) = fatal
+            && !violation.subjects.output.iter().any(|line| line.contains(message))
+        {
+            violation.subjects.output.push(message.clone());
+        }
     }
+}
+
+/// Whether a line's own logger says that it is no error.
+pub(super) fn is_remark(line: &str) -> bool {
+    severity(line) == Severity::Remark
 }

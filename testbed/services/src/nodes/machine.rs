@@ -3,34 +3,27 @@
 use std::cell::{Cell, RefCell};
 use std::collections::VecDeque;
 use std::future::{pending, poll_fn};
-use std::net::SocketAddr;
 use std::rc::Rc;
 use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use contract::{Address, NodeId};
-use process::{
-    Child, ChildExit, Command, Excess, Exit, Gap, Linux, MappedFiles, Observation, STOP_FAULTS, StartError,
-};
+use process::{Child, Command, Excess, Exit, Linux, MappedFiles, Observation, STOP_FAULTS, StartError};
 use program::time::{sleep, timeout};
-use program::{Node, ip_of, spawn};
+use program::{Node, spawn};
 use serde_json::{Map, Value};
 
 use super::certificates;
-use super::contacts::{Moment, Sending};
 use super::deployment::Deployment;
 use super::excerpt::Excerpt;
 use super::expansion::Expander;
-use super::gaps::GAPS_MAX;
 use super::lifecycle::Phase;
+use super::observations::observe;
 use super::quiet;
-use super::records::RecordBuffers;
-use super::stalls::NewStall;
-use super::symptoms::{ChildOwner, Complaints, failure_in_file};
-use harness::nemesis::Wake;
+use super::symptoms::Complaints;
+use super::transcript::{FatalError, LAST_MOMENT, Transcript};
+use harness::report::Ending;
 use harness::report::limit::{Exceeded, GuestResource};
-use harness::report::{Ending, lasting};
-use harness::text::shown;
 
 /// A longer line of output counts as several.
 const LINE_BYTES_MAX: usize = 32 << 10;
@@ -57,6 +50,7 @@ pub(crate) struct GuestProcess {
     pub(crate) child: Child,
     /// Its own last lines.
     pub(crate) excerpt: RefCell<Excerpt>,
+    pub(crate) transcript: RefCell<Transcript>,
     pub(crate) complaints: RefCell<Complaints>,
     pub(crate) is_of_test: Cell<bool>,
     visibility: Visibility,
@@ -174,6 +168,7 @@ impl GuestMachine {
         let process = Rc::new(GuestProcess {
             child,
             excerpt: RefCell::default(),
+            transcript: RefCell::default(),
             complaints: RefCell::default(),
             is_of_test: Cell::new(false),
             visibility,
@@ -198,6 +193,7 @@ impl GuestProcess {
         self.excerpt.borrow_mut().push(&plain);
         certificates::note_line(&deployment.report, &plain);
         if self.visibility == Visibility::Shown {
+            self.transcript.borrow_mut().push(deployment.control.now(), &plain);
             self.note_complaint(deployment, &plain);
             deployment.output.record_line(&Node::current(), line);
         }
@@ -217,6 +213,24 @@ impl GuestProcess {
             // A program may give up on a failing disk.
             if state.disk_errors == 0 {
                 state.death.get_or_insert(death);
+            }
+        }
+    }
+
+    /// The error of which it has just died on a node: the instruction that crashed, or else its own words.
+    pub(crate) fn fatal_error(
+        &self,
+        deployment: &Deployment,
+        node: NodeId,
+        exit: Exit,
+    ) -> Option<FatalError> {
+        let now = deployment.control.now();
+        match deployment.node(node).crash.take() {
+            Some((at, site)) if now.since(at) <= LAST_MOMENT => Some(FatalError::of_crash(&site)),
+            _ => {
+                let error = self.transcript.borrow().fatal_error(now, matches!(exit, Exit::Status(_)))?;
+                // Celery exits with 0 after a fatal error. Last words without a stack may be a mere farewell.
+                (exit != Exit::Status(0) || !error.stack.is_empty()).then_some(error)
             }
         }
     }
@@ -297,124 +311,5 @@ fn exceeded(machine: Address, excess: Excess) -> Exceeded {
         Excess::Memory(most) => of(GuestResource::Memory, most),
         Excess::Files(most) => of(GuestResource::Files, most),
         _ => Exceeded::ProcessLost(machine),
-    }
-}
-
-fn observe(
-    deployment: &Deployment,
-    machine: Address,
-    buffers: &RefCell<RecordBuffers>,
-    observation: Observation<'_>,
-) {
-    // Only nodes have a disk.
-    let node = if let Address::Node(node) = machine { node } else { NodeId(0) };
-    match observation {
-        Observation::Intends { thread, call, path } if machine == node.into() => {
-            let sprung = deployment.traps.borrow_mut().on_call(node, thread, call, path);
-            if let Some(fault) = sprung {
-                deployment.control.wake_nemesis(Wake::Fault(fault));
-            }
-        }
-        Observation::Write { file, offset, bytes } => {
-            deployment.writes.borrow_mut().write(node, deployment.control.now(), file, offset, bytes)
-        }
-        Observation::SyncBegins(file) => {
-            deployment.writes.borrow_mut().sync_begins(node, deployment.control.now(), file)
-        }
-        Observation::RangeSyncBegins { file, offset, len } => deployment
-            .writes
-            .borrow_mut()
-            .range_sync_begins(node, deployment.control.now(), file, offset..offset + len),
-        Observation::SyncEnds(file) => {
-            deployment.node(node).syncs += 1;
-            deployment.writes.borrow_mut().sync_ends(node, file);
-        }
-        Observation::SyncFails(file) => {
-            deployment.writes.borrow_mut().sync_fails(node, deployment.control.now(), file)
-        }
-        Observation::DiskError => deployment.node(node).disk_errors += 1,
-        Observation::Listens(address) => {
-            deployment.node(node).listening.insert(address);
-            deployment.lifecycle.status(node).lives.listen(*address.ip());
-            deployment.contacts.borrow_mut().listen(machine, address.port());
-        }
-        Observation::HostPath(path) => _ = deployment.report.borrow_mut().host_paths.insert(path.to_owned()),
-        Observation::UnsupportedCall(name) => {
-            _ = deployment.report.borrow_mut().unsupported_calls.insert(name.to_owned())
-        }
-        Observation::Gap(gap) => record_gap(deployment, machine, gap),
-        Observation::SdkOutput { process, bytes } => {
-            deployment.assertions.read_sdk_output(machine, &mut buffers.borrow_mut(), process, bytes);
-        }
-        Observation::LiveLock(place) => _ = deployment.report.borrow_mut().live_locks.insert(place.clone()),
-        Observation::StallBegins { thread, site, armed_for, is_held } => {
-            deployment.stalls.note_stall(node, NewStall { thread, site, armed_for, is_held });
-        }
-        Observation::StallEnds { thread } => deployment.stalls.note_end_of_stall(node, thread),
-        Observation::CallDuringHold(call) => deployment.stalls.note_call(node, call),
-        Observation::EndlessLoop { thread, site, remedy } => {
-            deployment.new_loop.replace(remedy.cloned());
-            deployment.control.end_at_limit(Exceeded::Loop {
-                machine,
-                thread,
-                site: lasting(&site.description()),
-            });
-        }
-        Observation::Connects(to) => {
-            deployment.contacts.borrow_mut().connect(machine, to, Moment::of(&deployment.lifecycle))
-        }
-        Observation::Sends { port, to, is_accepted, bytes } => {
-            let sending =
-                Sending { from: machine, port, to, bytes, moment: Moment::of(&deployment.lifecycle) };
-            deployment.contacts.borrow_mut().send(&sending, is_accepted);
-        }
-        Observation::Closes { port, peer, is_killed } => {
-            let own = SocketAddr::new(ip_of(machine), port);
-            deployment.contacts.borrow_mut().close(own, peer, is_killed, deployment.control.now());
-        }
-        Observation::FileOutput { path, bytes } if machine == node.into() => {
-            let is_of_test = deployment.expander.commands.test_on(node).is_some();
-            if let Some(line) = failure_in_file(bytes, is_of_test) {
-                deployment.node(node).unread_failure.get_or_insert((shown(&path.to_string_lossy()), line));
-            }
-        }
-        Observation::ChildExits(child) if machine == node.into() => {
-            record_child_exit(deployment, node, &child)
-        }
-        Observation::QuietRequest(seconds) => deployment.quiet.request(machine, seconds),
-        Observation::Progress => deployment.control.alert(),
-        _ => {}
-    }
-}
-
-fn record_child_exit(deployment: &Deployment, node: NodeId, child: &ChildExit<'_>) {
-    let Deployment { lifecycle, expander, control, .. } = deployment;
-    let now = control.now();
-    let owner = if expander.commands.test_on(node).is_none() && !expander.service(node).rules.has_templates {
-        ChildOwner::Service
-    } else if lifecycle.phase() == Phase::Load && !lifecycle.is_calm(now) {
-        ChildOwner::TestAmidFaults
-    } else {
-        ChildOwner::TestInCalm
-    };
-    let state = &mut *deployment.node(node);
-    // A program may give up on a failing disk, or end its children in any way when it stops.
-    let is_excused = state.disk_errors > 0 || lifecycle.status(node).is_stopping;
-    if !is_excused || child.exit == Exit::Status(0) {
-        state.child_failures.note(child, owner, now);
-    }
-}
-
-fn record_gap(deployment: &Deployment, machine: Address, gap: &Gap) {
-    let mut report = deployment.report.borrow_mut();
-    let name = gap.to_string();
-    if !report.unsupported_calls.contains(&name) && report.gaps.len() < GAPS_MAX {
-        report.gaps.insert(name);
-    }
-    if let Address::Node(node) = machine {
-        deployment.node(node).gaps.add(gap, deployment.control.now());
-    }
-    if !gap.is_probe {
-        deployment.output.expect_error(machine);
     }
 }

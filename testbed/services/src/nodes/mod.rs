@@ -7,10 +7,11 @@
 //! ```
 //!
 //! `node.rs` runs the processes of a service. `readiness.rs` probes them, `uptime.rs` tells whether they stay up, and
-//! `lifecycle.rs` holds the results. The
-//! `Deployment` outlives crashes. `output.rs` reads what the processes print, `assertions.rs` what their SDKs report, and
-//! `writes.rs` follows the clients' values into their files. `rehearsal.rs` runs a set-up once for all seeds. Nothing
-//! here knows a wire protocol.
+//! `lifecycle.rs` holds the results. The `Deployment` outlives crashes. `output.rs` reads what the processes print, and
+//! `assertions.rs` what their SDKs report. `rehearsal.rs` runs a set-up once for all seeds.
+//!
+//! Three parts explain a failure. `transcript.rs` finds a process's fatal error, `writes.rs` the lost data that the
+//! failure involves, and `waits.rs` the threads that hang.
 
 pub(crate) mod assertions;
 pub(crate) mod certificates;
@@ -22,19 +23,27 @@ mod errands;
 pub(crate) mod excerpt;
 pub(crate) mod expansion;
 pub(crate) mod gaps;
+pub(crate) mod gist;
 pub(crate) mod lifecycle;
 pub(crate) mod machine;
 pub(crate) mod node;
+mod observations;
 pub(crate) mod output;
 mod probe;
 pub(crate) mod quiet;
 pub(crate) mod readiness;
+mod recent_text;
 mod records;
 mod rehearsal;
 pub(crate) mod rehearsal_cache;
 pub(crate) mod reports;
+mod rereads;
+pub(crate) mod runners;
 pub(crate) mod shell;
+mod stacks;
 pub(crate) mod stalls;
 pub(crate) mod symptoms;
+pub(crate) mod transcript;
 pub(crate) mod uptime;
+pub(crate) mod waits;
 pub(crate) mod writes;

@@ -239,6 +239,7 @@ impl<'a> Boot<'a> {
     async fn restart(&mut self, ended: &RunningProcess<'a>, exit: Exit) {
         self.machine.linux.kill(&ended.guest.child);
         await_last_lines().await;
+        self.note_fatal_error(ended, exit);
         self.note_restart(exit);
         let what = format!("restarts its process, which {exit}");
         self.deployment.control.mark(self.node.into(), what);
@@ -251,6 +252,11 @@ impl<'a> Boot<'a> {
         self.serve(ended.process).await;
         self.note_start();
         self.deployment.lifecycle.announce();
+    }
+
+    fn note_fatal_error(&self, process: &RunningProcess<'_>, exit: Exit) {
+        let error = process.guest.fatal_error(self.deployment, self.node, exit);
+        self.deployment.node(self.node).fatal_error = error;
     }
 
     fn note_restart(&self, exit: Exit) {
@@ -291,6 +297,7 @@ impl<'a> Boot<'a> {
 
     async fn fail(&self, process: &RunningProcess<'_>, exit: Exit) -> String {
         await_last_lines().await;
+        self.note_fatal_error(process, exit);
         self.deployment.node(self.node).exit = Some((self.deployment.control.now(), exit));
         self.deployment.lifecycle.status(self.node).stop_running();
         format!("{} {exit}", process.program.rsplit('/').next().unwrap_or_default())

@@ -10,9 +10,10 @@ use program::Node;
 use regex_lite::Regex;
 use timeline::{Sentence, What, sentence};
 
-use super::excerpt::Excerpt;
+use super::excerpt::{Excerpt, is_remark};
 use super::lifecycle::Lifecycle;
 use super::reports;
+use super::transcript::FatalError;
 use harness::hash::mix_bytes;
 use harness::report::limit::{Exceeded, GuestResource};
 use harness::report::{Ending, Violation, lasting};
@@ -106,14 +107,20 @@ impl OutputLog {
 
     /// See [`Excerpt::add_to`].
     pub(crate) fn add_last_lines(&self, machine: Address, violation: &mut Violation) {
-        self.machines.borrow_mut().entry(machine).or_default().excerpt.add_to(violation, machine);
+        self.add_death(machine, None, violation);
+    }
+
+    /// Like [`add_last_lines`](Self::add_last_lines), for a process that may have printed a `fatal` error.
+    pub(crate) fn add_death(&self, machine: Address, fatal: Option<&FatalError>, violation: &mut Violation) {
+        self.machines.borrow_mut().entry(machine).or_default().excerpt.add_to(violation, machine, fatal);
     }
 
     /// Adds the latest line of each node that looks like an error.
     pub(crate) fn add_last_errors(&self, except: Option<NodeId>, violation: &mut Violation) {
         let machines = self.machines.borrow();
         for node in self.lifecycle.expander.nodes().filter(|node| Some(*node) != except) {
-            if let Some(line) = machines.get(&node.into()).and_then(|output| output.excerpt.errors().next()) {
+            let Some(output) = machines.get(&node.into()) else { continue };
+            if let Some(line) = output.excerpt.errors().find(|line| !is_remark(line)) {
                 violation.add(sentence!(
                     "the last error of {node}: {line}",
                     node,

@@ -15,6 +15,7 @@ use super::deployment::Deployment;
 use super::lifecycle::{Health, Phase};
 use super::machine::{GuestMachine, Visibility};
 use super::probe;
+use super::transcript::FatalError;
 use super::uptime::UPTIME_MIN;
 use crate::template::Layout;
 use harness::report::{Ending, Violation};
@@ -254,10 +255,20 @@ impl Watcher {
 
     /// A node's failure to get ready, with its output.
     fn complaint_about(&self, node: NodeId, statement: Sentence) -> Violation {
-        let Deployment { expander, output, .. } = self.deployment();
+        let Deployment { expander, output, control, .. } = self.deployment();
         let service = &expander.service(node).name;
         let mut violation = Violation::stating("not-ready", statement).with_shape(service).with_nodes([node]);
-        output.add_last_lines(node.into(), &mut violation);
+        let fatal = self.deployment().node(node).fatal_error.clone();
+        // A process that has run for long since its last death has another trouble.
+        let is_crash_loop = self.deployment().lifecycle.status(node).lives.is_young(control.now());
+        let fatal = if is_crash_loop { fatal } else { None };
+        if let Some(fatal) = &fatal {
+            fatal.add_to(&mut violation, self.deployment());
+        }
+        if let Some(shape) = fatal.as_ref().and_then(FatalError::shape) {
+            violation = violation.with_finer_shape(format!("{service}/{shape}"));
+        }
+        output.add_death(node.into(), fatal.as_ref(), &mut violation);
         violation
     }
 

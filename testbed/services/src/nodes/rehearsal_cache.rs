@@ -84,7 +84,7 @@ pub(crate) fn of_run(
     Ok(rehearsals)
 }
 
-fn nodes_with_set_up(spec: &RunSpec) -> Vec<NodeId> {
+pub(crate) fn nodes_with_set_up(spec: &RunSpec) -> Vec<NodeId> {
     let services = spec.system.commands.as_deref().map(Service::all_of).unwrap_or_default();
     let service = |node: NodeId| services.iter().find(|service| service.replicas.contains(node));
     (1..=spec.world.nodes)

@@ -205,7 +205,7 @@ impl Complaints {
 
     /// The clearest complaint of a test's command. A single error of the load is none.
     pub(crate) fn clearest(&self, is_of_load: bool) -> Option<&String> {
-        let error = self.errors.as_ref().filter(|_| !is_of_load).map(|errors| &errors.first);
+        let error = if is_of_load { None } else { self.errors.as_ref().map(|errors| &errors.first) };
         self.death.as_ref().or(self.verdict.as_ref()).or(error)
     }
 }

@@ -78,6 +78,11 @@ impl Lives {
         }
     }
 
+    /// Whether its process is down, or has not been up for long.
+    pub(super) fn is_young(&self, now: Time) -> bool {
+        self.started.is_none_or(|started| now.since(started) < UPTIME_MIN)
+    }
+
     /// Whether it exits with status 0 again and again.
     pub(crate) fn is_cycling(&self) -> bool {
         self.successes > 1

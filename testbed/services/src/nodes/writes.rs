@@ -1,8 +1,11 @@
 //! Follows the clients' values into the nodes' files, to name the write and the sync that a loss is due to.
 //!
-//! A loss is no finding in itself, because a replica may lose what a quorum holds. It is evidence for a later finding.
+//! A loss is no finding in itself, because a replica may lose what a quorum holds. It is evidence for a later finding,
+//! if that involves the lost value, or if the node has failed right after it read the damaged place.
 
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::ops::Range;
 use std::path::Path;
 use std::rc::Rc;
@@ -13,20 +16,30 @@ use process::path_of_stored;
 use sim::DiskEntry;
 use timeline::{Clue, FileAction, NodeNames, Recorder};
 
+use super::rereads::{Damage, REACTION_MAX, Rereads};
 use crate::traffic;
 use harness::observe;
-use harness::report::{LossCause, LostWrite, SyncState, Undone, Violation};
+use harness::report::{Fact, FindingKind, LossCause, LostWrite, SyncState, Undone, Violation};
 use harness::spec::RunSpec;
 use harness::workload::kv::value_labels;
 
 /// How many unsynced writes of a node are remembered. Those of a file that is never synced would pile up.
 const WRITES_MAX: usize = 4096;
-/// How much of a write without a client's value is compared after a crash.
+/// This much of a write tells whether the node has overwritten it.
 const SAMPLE_BYTES: usize = 64;
 /// A sync of a range covers whole pages.
 const PAGE_BYTES: u64 = 4096;
 /// How many losses a finding lists.
 const LOSSES_MAX: usize = 3;
+
+/// The way in which a node goes down.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Down {
+    Kill,
+    PowerLoss,
+    /// The power loss that follows its exit on a disk error.
+    Reboot,
+}
 
 struct UnsyncedWrite {
     at: Time,
@@ -35,7 +48,16 @@ struct UnsyncedWrite {
     len: usize,
     /// Its first bytes, and then the labels of the values in it, each with its offset in the file.
     samples: Vec<(u64, Vec<u8>)>,
+    /// The hash of its part of the file just before a power loss. That may tear a write anywhere.
+    content: Option<u64>,
     sync: SyncState,
+}
+
+impl UnsyncedWrite {
+    fn content_on(&self, disk: &[DiskEntry]) -> Option<u64> {
+        let bytes = entry_of(disk, self.file)?.read(self.offset, self.len);
+        Some(BuildHasherDefault::<DefaultHasher>::new().hash_one(bytes))
+    }
 }
 
 #[derive(Default)]
@@ -75,6 +97,7 @@ pub(crate) struct WriteLedger {
     nodes: BTreeMap<NodeId, NodeLedger>,
     values: BTreeMap<Vec<u8>, ClientWrite>,
     losses: Vec<Loss>,
+    pub(super) rereads: Rereads,
     recorder: Recorder,
 }
 
@@ -99,6 +122,7 @@ impl WriteLedger {
             nodes: BTreeMap::new(),
             values: BTreeMap::new(),
             losses: Vec::new(),
+            rereads: Rereads::default(),
             recorder,
         }
     }
@@ -149,9 +173,16 @@ impl WriteLedger {
             offset,
             len: bytes.len(),
             samples,
+            content: None,
             sync: SyncState::None,
         });
         unsynced.drain(..unsynced.len().saturating_sub(WRITES_MAX));
+    }
+
+    pub(super) fn rename(&self, node: NodeId, at: Time, file: u64, path: &Path) {
+        self.record(node, at, file, || {
+            FileAction::Rename(harness::text::shown(&path.to_string_lossy()).into())
+        });
     }
 
     pub(crate) fn sync_begins(&mut self, node: NodeId, at: Time, file: u64) {
@@ -195,7 +226,7 @@ impl WriteLedger {
     }
 
     /// Forgets the writes that the node has replaced or deleted. A crash cannot take those.
-    pub(crate) fn before_down(&mut self, node: NodeId, disk: &[DiskEntry]) {
+    pub(crate) fn before_down(&mut self, node: NodeId, loses_power: bool, disk: &[DiskEntry]) {
         let ledger = self.nodes.entry(node).or_default();
         ledger.paths = disk
             .iter()
@@ -207,29 +238,51 @@ impl WriteLedger {
             SyncState::Failed(_) => entry_of(disk, write.file).is_some(),
             _ => write.samples.iter().all(|sample| holds(disk, write.file, sample)),
         });
+        if loses_power {
+            ledger.unsynced.iter_mut().for_each(|write| write.content = write.content_on(disk));
+        }
     }
 
-    pub(crate) fn after_down(&mut self, node: NodeId, at: Time, lost_power: bool, disk: &[DiskEntry]) {
+    pub(crate) fn after_down(&mut self, node: NodeId, at: Time, down: Down, disk: &[DiskEntry]) {
         let ledger = self.nodes.entry(node).or_default();
+        let lost_power = down != Down::Kill;
         ledger.downs.push((at, lost_power));
+        self.rereads.after_down(node, at);
         if !lost_power {
             return;
         }
         let path = |file: &u64| shown(&ledger.paths[file]);
+        let lost_write = |undone| {
+            let mut lost = LostWrite::new(node, at, undone);
+            lost.is_of_reboot = down == Down::Reboot;
+            lost
+        };
         // Only the first lost write of each file and of each value is described.
-        let (mut files, mut values) = (BTreeSet::new(), BTreeSet::new());
+        let (mut files, mut values) = (BTreeMap::new(), BTreeSet::new());
         for write in std::mem::take(&mut ledger.unsynced) {
             let UnsyncedWrite { len, offset, file, .. } = write;
             let undone =
                 Undone::Write { path: path(&file), offset, bytes: len, at: write.at, sync: write.sync };
-            let lost = LostWrite::new(node, at, undone);
-            for (index, (_, bytes)) in
-                write.samples.iter().enumerate().filter(|(_, sample)| !holds(disk, file, sample))
-            {
-                let is_at_risk = index > 0 && self.values[bytes].synced.len() < self.quorum;
-                if is_at_risk && values.insert(bytes.clone()) || index == 0 && files.insert(file) {
-                    self.losses.push(Loss { write: lost.clone(), label: is_at_risk.then(|| bytes.clone()) });
+            let lost = lost_write(undone);
+            if !holds(disk, file, &write.samples[0]) || write.content != write.content_on(disk) {
+                let (_, damaged) = files.entry(file).or_insert_with(|| {
+                    self.losses.push(Loss { write: lost.clone(), label: None });
+                    (self.losses.len() - 1, offset..offset)
+                });
+                *damaged = damaged.start.min(offset)..damaged.end.max(offset + len as u64);
+            }
+            for (_, label) in write.samples[1..].iter().filter(|sample| !holds(disk, file, sample)) {
+                let is_at_risk = self.values[label].synced.len() < self.quorum;
+                if is_at_risk && values.insert(label.clone()) {
+                    self.losses.push(Loss { write: lost.clone(), label: Some(label.clone()) });
                 }
+            }
+        }
+        for (file, (loss, bytes)) in files {
+            self.rereads.watch(node, loss, Damage::Bytes(file, bytes));
+            // A program may see by its size alone that a file is empty.
+            if entry_of(disk, file).is_some_and(|view| view.read(0, 1).is_empty()) {
+                self.rereads.watch(node, loss, Damage::of_name(&path_of_stored(&ledger.paths[&file])));
             }
         }
         // A file vanishes whole if its name was not synced.
@@ -247,8 +300,12 @@ impl WriteLedger {
             // A program expects to lose a temporary file, so that loss alone is no suspect.
             let is_temporary = Path::new(&*ledger.paths[file]).extension().is_some_and(|it| it == "tmp");
             let labels = labels.map(|label| Some(label.clone())).chain((!is_temporary).then_some(None));
-            let lost = LostWrite::new(node, at, undone);
+            let lost = lost_write(undone);
             self.losses.extend(labels.map(|label| Loss { write: lost.clone(), label }));
+            if !is_temporary {
+                let damage = Damage::of_name(&path_of_stored(first_missing(disk, &ledger.paths[file])));
+                self.rereads.watch(node, self.losses.len() - 1, damage);
+            }
         }
         // A power loss can restore a deleted rollback journal, which undoes a commit.
         for DiskEntry { path, file, .. } in disk.iter().filter(|entry| !ledger.names.contains(&entry.path)) {
@@ -261,7 +318,10 @@ impl WriteLedger {
                 }
                 _ => Undone::Removal(shown(path)),
             };
-            self.losses.push(Loss { write: LostWrite::new(node, at, undone), label: None });
+            for name in last_name.into_iter().chain([path]) {
+                self.rereads.watch(node, self.losses.len(), Damage::of_name(&path_of_stored(name)));
+            }
+            self.losses.push(Loss { write: lost_write(undone), label: None });
         }
     }
 
@@ -280,37 +340,102 @@ impl WriteLedger {
         )
     }
 
-    /// Adds the losses that may explain a violation at this time: those of the values that it involves, else those of
-    /// any acknowledged value, else the latest others. Then names the rules of the disks.
-    pub(crate) fn add_losses(&self, violation: &mut Violation, involved: &[Bytes], at: Time) {
+    /// When a node first lost power after a time.
+    pub(super) fn power_loss_after(&self, node: NodeId, after: Time) -> Option<Time> {
+        let downs = &self.nodes.get(&node)?.downs;
+        downs.iter().find(|(at, lost_power)| *lost_power && *at >= after).map(|(at, _)| *at)
+    }
+
+    /// The losses that their nodes have read again up to a time, the latest read first.
+    pub(crate) fn reread(&self, until: Time) -> Vec<LostWrite> {
+        let with_read = |(index, loss): (usize, &Loss)| {
+            let read_at = self.rereads.read_at(index).filter(|at| *at <= until)?;
+            // The losses of the values in a write lie beside that of the write itself.
+            let of_value = self.losses.iter().find(|it| it.label.is_some() && it.write == loss.write);
+            let mut lost = self.with_operation(of_value.unwrap_or(loss));
+            lost.read_at = Some(read_at);
+            Some(lost)
+        };
+        let mut reread = Vec::from_iter(self.losses.iter().enumerate().filter_map(with_read));
+        reread.sort_by_key(|lost| Reverse(lost.read_at));
+        reread
+    }
+
+    fn with_operation(&self, loss: &Loss) -> LostWrite {
+        let mut lost = loss.write.clone();
+        if let Some(label) = &loss.label {
+            let ClientWrite { op, acknowledged, .. } = &self.values[label];
+            lost.operation = Some(op.clone());
+            lost.acknowledged = acknowledged.map(|(at, _)| at);
+        }
+        lost
+    }
+
+    /// Adds the losses from which data have flowed into a violation at this time. Those hold the values that it
+    /// involves, or else one of the `failing` nodes has just read them.
+    pub(crate) fn add_losses(
+        &self,
+        violation: &mut Violation,
+        involved: &[Bytes],
+        failing: &[NodeId],
+        at: Time,
+    ) {
         let named = BTreeSet::from_iter(
             involved.iter().flat_map(|value| value_labels(value)).map(|(_, label)| label),
         );
         // A node may log only the changed bytes of a value. So a value in no file is a suspect only if it is involved.
-        let is_named = |loss: &Loss| loss.label.as_deref().is_some_and(|label| named.contains(label));
-        let unwritten = Vec::from_iter(self.unwritten().filter(is_named));
-        let rank = |loss: &Loss| match loss.label.as_deref() {
-            Some(label) if named.contains(label) => 0,
-            Some(label) if self.values[label].acknowledged.is_some() => 1,
-            Some(_) => 3,
-            None => 2,
-        };
-        let all = || self.losses.iter().chain(&unwritten).filter(|loss| loss.write.at <= at).rev();
-        let best = all().map(rank).min().filter(|best| *best < 3);
-        for loss in all().filter(|loss| Some(rank(loss)) == best).take(LOSSES_MAX) {
-            let mut lost = loss.write.clone();
-            if let Some(label) = &loss.label {
-                let ClientWrite { op, acknowledged, .. } = &self.values[label];
-                lost.operation = Some(op.clone());
-                lost.acknowledged = acknowledged.map(|(at, _)| at);
-            }
-            let mut clue = Clue::new(lost.at, lost.node, lost.sentence().for_people(&self.names));
-            clue.is_direct = is_named(loss);
-            observe::of_guests(&self.recorder, clue.at, |guests| guests.clues.push(clue));
-            violation.add(lost);
+        let is_named = |loss: &&Loss| loss.label.as_deref().is_some_and(|label| named.contains(label));
+        let unwritten = Vec::from_iter(self.unwritten().filter(|loss| is_named(&loss)));
+        let all = self.losses.iter().chain(&unwritten).filter(|loss| loss.write.at <= at);
+        let all = Vec::from_iter(all.rev());
+        let mut causes =
+            Vec::from_iter(all.iter().copied().filter(is_named).map(|it| self.with_operation(it)));
+        if causes.is_empty() {
+            causes = self.read_before_failure(violation.kind, failing, at);
+            // A power loss cannot have taken a value that a client wrote later.
+            let last_write = named.iter().filter_map(|label| Some(self.values.get(*label)?.invoked)).max();
+            causes.retain(|lost| Some(lost.at) >= last_write);
+            violation.subjects.losses.extend(self.latest_of(&all).map(|lost| lost.data_loss()));
         }
-        violation.add(format!("disk model: {}", self.model));
+        causes.truncate(LOSSES_MAX);
+        for lost in &causes {
+            let mut clue = Clue::new(lost.at, lost.node, lost.sentence().for_people(&self.names));
+            clue.is_direct = true;
+            observe::of_guests(&self.recorder, clue.at, |guests| guests.clues.push(clue));
+        }
+        if !causes.is_empty() {
+            violation.add_all(causes);
+            violation.add(Fact::DiskModel(self.model.to_owned()));
+        }
     }
+
+    fn read_before_failure(&self, kind: FindingKind, failing: &[NodeId], at: Time) -> Vec<LostWrite> {
+        let is_cause = |lost: &LostWrite| {
+            let last_down = self.nodes[&lost.node].downs.last().map(|(at, _)| *at);
+            // A node that never recovers fails only when its time is up.
+            let has_not_recovered = kind == FindingKind::Convergence && lost.read_at > last_down;
+            let is_recent = lost.read_at.is_some_and(|read| at.since(read) <= REACTION_MAX);
+            failing.contains(&lost.node) && (is_recent || has_not_recovered)
+        };
+        self.reread(at).into_iter().filter(is_cause).collect()
+    }
+
+    /// The losses that a known finding may name although nothing links them to the violation: the latest of
+    /// acknowledged values, or else the latest without a value.
+    fn latest_of<'a>(&'a self, all: &'a [&Loss]) -> impl Iterator<Item = LostWrite> {
+        let is_acknowledged =
+            |loss: &Loss| loss.label.as_ref().is_some_and(|it| self.values[it].acknowledged.is_some());
+        let has_acknowledged = all.iter().any(|loss| is_acknowledged(loss));
+        let is_listed =
+            move |loss: &&&Loss| if has_acknowledged { is_acknowledged(loss) } else { loss.label.is_none() };
+        all.iter().filter(is_listed).take(LOSSES_MAX).map(|loss| self.with_operation(loss))
+    }
+}
+
+/// The shortest part of a stored path that the disk lacks, or else the whole path.
+fn first_missing<'a>(disk: &[DiskEntry], path: &'a str) -> &'a str {
+    let mut folders = path.match_indices('/').map(|(end, _)| &path[..end]);
+    folders.find(|folder| disk.iter().all(|entry| &*entry.path != *folder)).unwrap_or(path)
 }
 
 /// A path of a disk, as its node sees it.

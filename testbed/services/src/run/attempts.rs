@@ -95,5 +95,6 @@ fn share(context: &RunContext, trace: Option<TraceSink>) -> RunContext {
     shared.recorder = context.recorder.clone();
     shared.coverage = context.coverage.clone();
     shared.reached = Rc::clone(&context.reached);
+    shared.activities.clone_from(&context.activities);
     shared
 }

@@ -17,7 +17,7 @@ use harness::report::{Ending, Violation};
 use harness::shell::Shell;
 use harness::spec::ServiceSpec;
 use harness::spec::plan::{Action, Draw, Kind};
-use harness::{Phases, Recovery, Remains, RunSpec, System, SystemProfile, inject, node_taken_down};
+use harness::{Phases, Recovery, Remains, RunSpec, System, SystemProfile, inject_fault, node_taken_down};
 use program::Packet;
 use programs::ProgramCluster;
 use sim::fault::Fault;
@@ -123,6 +123,7 @@ impl System for ServiceCluster {
         if let Some(folder) = &self.cores {
             self.deployment.write_cores(folder);
         }
+        self.deployment.note_waits();
         self.programs.close();
     }
 
@@ -172,13 +173,14 @@ impl Nodes for ServiceCluster {
         self.programs.is_up(node)
     }
 
-    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
-        let Some(node) = node_taken_down(fault) else { return inject(&self.world, fault) };
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<Sentence>) {
+        let Some(node) = node_taken_down(fault) else { return inject_fault(&self.world, fault) };
+        self.deployment.waits.borrow_mut().note_down(node, &self.deployment);
         self.programs.end_node(node);
-        self.deployment.before_down(node);
-        let injected = inject(&self.world, fault);
-        let lost_power = !matches!(fault, Fault::Kill(_));
-        self.deployment.after_down(node, lost_power);
+        let loses_power = !matches!(fault, Fault::Kill(_));
+        self.deployment.before_down(node, loses_power);
+        let injected = inject_fault(&self.world, fault);
+        self.deployment.after_down(node, loses_power);
         injected
     }
 

@@ -10,9 +10,17 @@ use super::basis::BasisReader;
 use crate::nodes::deployment::Deployment;
 use crate::nodes::lifecycle::Phase;
 use harness::history::records::Records;
-use harness::report::{Basis, Ending, FindingKind, FiredFault, ProgramExit, Subjects, Violation};
+use harness::report::{
+    Basis, Ending, FindingKind, FiredFault, ProgramExit, Subjects, Violation, notable_faults,
+};
 use harness::spec::ClientProtocol;
+use harness::spec::plan::Kind;
 use harness::{Review, SILENCE};
+
+/// The faults that a story tells for their own sake.
+const STORY_FAULTS_MAX: usize = 5;
+/// The evidence of a hang has the threads of this many nodes.
+const HUNG_NODES_MAX: usize = 3;
 
 #[derive(Clone)]
 pub(super) struct Evidence {
@@ -25,7 +33,7 @@ pub(super) struct Evidence {
 }
 
 impl Review for Evidence {
-    fn ending(&self, ending: Ending, records: &Records, _: &[FiredFault], now: Time) -> Ending {
+    fn ending(&self, ending: Ending, records: &Records, fired: &[FiredFault], now: Time) -> Ending {
         let is_silent_pass = ending == Ending::Passed && !records.invoked.is_empty() && records.answered == 0;
         let lacks_liveness =
             matches!(&ending, Ending::Violation(violation) if violation.kind == FindingKind::Liveness);
@@ -38,7 +46,7 @@ impl Review for Evidence {
         }
         match ending {
             Ending::Violation(violation) => {
-                let violation = self.explain(violation, records, now);
+                let violation = self.explain(violation, records, fired, now);
                 match self.blame_gaps(&violation, records) {
                     Some(ending) => ending,
                     None if self.was_never_ready(&violation) => self.deployment.control.undecided(violation),
@@ -70,15 +78,18 @@ impl Evidence {
             && !violation.subjects.nodes.iter().any(has_been_ready)
     }
 
-    fn explain(&self, mut violation: Violation, records: &Records, now: Time) -> Violation {
-        let Deployment { control, output, writes, stalls, expander, .. } = &*self.deployment;
+    fn explain(
+        &self,
+        mut violation: Violation,
+        records: &Records,
+        fired: &[FiredFault],
+        now: Time,
+    ) -> Violation {
+        let Deployment { control, output, writes, stalls, expander, report, .. } = &*self.deployment;
         violation.subjects.situations = output.situations();
         match (violation.kind, self.last_exit()) {
             (FindingKind::NodeStopped, Some((node, exit))) => {
-                violation = violation.with_shape(exit.code());
-                output.add_last_lines(node.into(), &mut violation);
-                let status = if let Exit::Status(status) = exit { Some(status) } else { None };
-                violation.add(ProgramExit::new(node, status, expander.service(node).is_named));
+                violation = self.with_exit(violation, node, exit)
             }
             (FindingKind::Liveness, _) => {
                 violation.add(format!("the last failure: {}", self.reason_for_silence(records)));
@@ -89,16 +100,71 @@ impl Evidence {
             }
             _ => {}
         }
-        let involved = involved_values(&violation.subjects, records);
         let at = records.violated_at.unwrap_or(now);
-        writes.borrow().add_losses(&mut violation, &involved, at);
+        let failing = match &expander.commands.test {
+            Some(test) if violation.kind == FindingKind::Test && violation.subjects.nodes.is_empty() => {
+                vec![test.node]
+            }
+            // In a cluster, a replica may lose data without harm, and another may give the wrong answer.
+            _ if violation.kind == FindingKind::Safety && self.served.len() == 1 => self.served.clone(),
+            _ => Vec::from_iter(violation.subjects.nodes.iter().copied()),
+        };
+        self.add_waits(&mut violation, &failing, now);
+        let involved = involved_values(&violation.subjects, records);
+        writes.borrow().add_losses(&mut violation, &involved, &failing, at);
+        report.borrow_mut().reread_losses = writes.borrow().reread(at);
+        report.borrow_mut().cut_requests = self.deployment.waits.borrow().cut_requests(at);
         violation.add_all(stalls.facts());
+        let strikes = Vec::from_iter(fired.iter().filter(|fault| fault.at <= at && fault.kind().is_some()));
+        // Beside other faults, nothing says that a stall matters.
+        let has_only_stalls = strikes.iter().all(|fault| fault.kind().is_some_and(Kind::stalls_threads));
         control.recorder.with(|timeline| {
             if let Some(guests) = &mut timeline.guests {
-                guests.clues.extend(stalls.clues(&expander.names, at));
+                let notable = notable_faults(strikes.iter().copied(), STORY_FAULTS_MAX);
+                guests.notable_faults = notable.iter().map(|fault| fault.at).collect();
+                guests.clues.extend(if has_only_stalls {
+                    stalls.clues(&expander.names, at)
+                } else {
+                    Vec::new()
+                });
             }
         });
         violation
+    }
+
+    /// Completes the violation of a node whose process has ended.
+    fn with_exit(&self, mut violation: Violation, node: NodeId, exit: Exit) -> Violation {
+        let service = self.deployment.expander.service(node);
+        let fatal = self.deployment.node(node).fatal_error.clone();
+        let mut shape = vec![exit.code()];
+        shape.extend(service.is_named.then(|| service.name.clone()));
+        if let Some(fatal) = &fatal {
+            shape.extend(fatal.shape());
+            fatal.add_to(&mut violation, &self.deployment);
+        }
+        violation = violation.with_shape(exit.code()).with_finer_shape(shape.join("/"));
+        self.deployment.output.add_death(node.into(), fatal.as_ref(), &mut violation);
+        let status = if let Exit::Status(status) = exit { Some(status) } else { None };
+        let mut program_exit = ProgramExit::new(node, status, service.is_named);
+        program_exit.has_error = fatal.is_some();
+        violation.add(program_exit);
+        violation
+    }
+
+    /// A test may fail because a service hangs. Only a timeout proves a hang.
+    fn add_waits(&self, violation: &mut Violation, failing: &[NodeId], now: Time) {
+        let is_hang = match violation.kind {
+            FindingKind::Liveness | FindingKind::Convergence => true,
+            FindingKind::Test => self.deployment.has_test_timed_out.get(),
+            _ => return,
+        };
+        let waits = self.deployment.waits.borrow();
+        waits.add_to(violation, &self.deployment, is_hang, now);
+        if is_hang {
+            // A lack of answers accuses no node.
+            let silent = if failing.is_empty() { &self.served } else { failing };
+            violation.add_all(silent.iter().take(HUNG_NODES_MAX).filter_map(|node| waits.calls_of(*node)));
+        }
     }
 
     /// The ending of a run whose node may have stopped only because Seedbed lacks a part of Linux.

@@ -33,13 +33,16 @@ pub use crate::suite::folder::check_test_folder;
 use crate::traffic::Traffic;
 use harness::history::models::call_check;
 use harness::report::limit::{Ask, Unfinished};
-use harness::report::{Ending, GuestReport, RunWarning};
+use harness::report::{Ending, GuestReport, NodeActivity, NodeStage, RunWarning};
 use harness::spec::CommandSpec;
 use harness::spec::plan::is_of_swarm;
 use harness::text::Mask;
 use harness::{Harness, RunContext, RunResult, RunSpec};
 use program::Node;
 use programs::{ProgramCluster, States, Testbed};
+
+/// The limits are polled after each event, which is far more often than a person reads.
+const POLLS_PER_ACTIVITY: u64 = 256;
 
 /// Carries out a run of commands.
 ///
@@ -79,6 +82,11 @@ fn supervise(
 ) -> Attempt {
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
     let _mask = Mask::of(commands.secrets());
+    let activities = context.activities.clone();
+    if let Some(activities) = &activities {
+        let in_set_up = |node| NodeActivity::new(spec.node_names().of(node), NodeStage::SetUp);
+        activities.replace(rehearsal_cache::nodes_with_set_up(spec).into_iter().map(in_set_up).collect());
+    }
     let rehearsals = rehearsal_cache::of_run(spec, context.functions.as_ref(), exceeded);
     let rehearsals = rehearsals.map_err(|limit| Unfinished::during(limit, Time::ZERO))?;
     let keeps_output = context.keep_disks;
@@ -153,7 +161,17 @@ fn supervise(
         cores,
         shell,
     };
-    let mut result = harness.run_system(cluster, exceeded)?;
+    let mut polls = 0_u64;
+    let mut result = harness.run_system(cluster, &mut || {
+        let limit = exceeded();
+        if let Some(activities) = &activities
+            && (limit.is_some() || polls.is_multiple_of(POLLS_PER_ACTIVITY))
+        {
+            activities.replace(deployment.activities());
+        }
+        polls += 1;
+        limit
+    })?;
     if let Some(traffic) = traffic {
         traffic.decode(&world, names_messages.get());
     }

@@ -15,9 +15,10 @@ pub(super) fn of_node(deployment: &Deployment, caller: NodeId) -> Vec<BasisFact>
     let Deployment { contacts, control, expander, lifecycle, .. } = deployment;
     let contacts = contacts.borrow();
     let start_of = |node| lifecycle.status(node).lives.started();
-    let Some(caller_start) = start_of(caller).filter(|_| expander.commands.test_on(caller).is_none()) else {
+    if expander.commands.test_on(caller).is_some() {
         return Vec::new();
-    };
+    }
+    let Some(caller_start) = start_of(caller) else { return Vec::new() };
     let name_of = |node| &expander.service(node).name;
     let mut facts = Vec::new();
     for server in expander.nodes().filter(|server| name_of(*server) != name_of(caller)) {

@@ -67,7 +67,7 @@ impl CommandLog {
         let count = counts.entry(name.to_owned()).or_default();
         *count += complaints.errors.as_ref().map_or(0, |errors| errors.count);
         let repeated_error =
-            complaints.errors.as_ref().filter(|_| *count >= ERRORS_MIN).map(|errors| &errors.first);
+            if *count >= ERRORS_MIN { complaints.errors.as_ref().map(|errors| &errors.first) } else { None };
         if let Some(line) = complaints.clearest(is_of_load).or(repeated_error) {
             self.note(BasisFact::Complained(name.to_owned()), Some(line.clone()));
         }

@@ -13,13 +13,13 @@ use timeline::{Sentence, sentence};
 use super::Session;
 use super::commands::CommandLog;
 use super::history::HistoryWriter;
+use crate::nodes::gist::short_gist;
 use crate::nodes::lifecycle::Phase;
 use crate::nodes::machine::{ANSWER_BYTES_MAX, GuestMachine, GuestProcess};
+use crate::nodes::runners::{FailedTest, JunitReader};
+use crate::nodes::transcript::FatalError;
 use harness::report::{Ending, PropertyKind, Violation};
 use harness::text::shown;
-
-/// The most words of an error that a signature keeps.
-const SIGNATURE_WORDS_MAX: usize = 5;
 
 #[derive(Clone)]
 pub(super) struct Step {
@@ -127,8 +127,9 @@ impl Session<'_> {
             return self.judge(&running, exit).await;
         }
         let message = format!("`{}` did not end within `test.timeout`, {} s", step.text, limit.as_secs_f64());
-        let violation = self.violation(step, &running.process, message.into(), Some("timeout"));
+        let violation = self.violation(step, &running.process, message.into(), Some("timeout"), None);
         let deployment = &self.suite.deployment;
+        deployment.has_test_timed_out.set(true);
         if deployment.lifecycle.phase() == Phase::StartUp {
             deployment.control.end(deployment.control.undecided(violation));
         } else {
@@ -144,6 +145,7 @@ impl Session<'_> {
         let mut command = step.command.clone();
         // The times of a history are those of its lines, so these must not wait in a buffer.
         command.has_terminal = true;
+        deployment.node(step.node).junit = JunitReader::default();
         let started = deployment.control.now();
         let process = self.machine.launch(&command).await;
         process.is_of_test.set(true);
@@ -187,13 +189,11 @@ impl Session<'_> {
             deployment.node(step.node).child_failures.note_pass(deployment.control.now());
             return running.commands.note_success(&step.check);
         }
-        let error = process.excerpt.borrow().errors().find_map(|line| Some((line.to_owned(), gist(line)?)));
-        let mut message = sentence!("`{command}` {exit}", command = step.text.as_str());
-        if let Some((line, _)) = &error {
-            message.push(sentence!(": {line}", line = Sentence::quote(line)));
-        }
-        let violation = self.violation(step, process, message, error.as_ref().map(|(_, gist)| gist.as_str()));
-        match self.culpable_gaps(running, error.as_ref().map(|(line, _)| line.as_str()), &violation) {
+        let error =
+            process.excerpt.borrow().errors().find_map(|line| Some((line.to_owned(), short_gist(line)?)));
+        let (line, gist) = error.unzip();
+        let violation = self.failure(running, exit, gist.as_deref(), line.as_deref());
+        match self.culpable_gaps(running, line.as_deref(), &violation) {
             Some((node, gaps)) => {
                 deployment.control.end(deployment.control.blame_gaps(node, &gaps, &violation))
             }
@@ -203,6 +203,41 @@ impl Session<'_> {
             }
         }
         pending().await
+    }
+
+    /// The violation of a command that has failed. `last_error` is its latest line that looks like one.
+    fn failure(
+        &self,
+        running: &RunningStep<'_>,
+        exit: Exit,
+        short_gist: Option<&str>,
+        last_error: Option<&str>,
+    ) -> Violation {
+        let RunningStep { step, process, .. } = running;
+        let deployment = &self.suite.deployment;
+        let reported = deployment.node(step.node).junit.failed.take();
+        let test = reported.or_else(|| FailedTest::in_output(&process.transcript.borrow().lines()));
+        let mut message = sentence!("`{command}` {exit}", command = step.text.as_str());
+        let (shape, fatal) = match test {
+            Some(test) => {
+                message.push(sentence!(": `{name}` failed", name = Sentence::quote(&test.name)));
+                (Some(test.shape()), test.error)
+            }
+            None => {
+                // A script may go on for long after a failed check.
+                let fatal =
+                    process.fatal_error(deployment, step.node, exit).or(last_error.map(FatalError::of_line));
+                (fatal.as_ref().and_then(FatalError::shape_in_test), fatal)
+            }
+        };
+        let mut violation = self.violation(step, process, message, short_gist, fatal.as_ref());
+        if let Some(fatal) = &fatal {
+            fatal.add_to(&mut violation, deployment);
+        }
+        match shape {
+            Some(shape) => violation.with_finer_shape(format!("{}/{shape}", step.name)),
+            None => violation,
+        }
     }
 
     /// The gaps of Seedbed that have probably failed a command with this error, and their node.
@@ -251,43 +286,13 @@ impl Session<'_> {
         process: &GuestProcess,
         message: Sentence,
         cause: Option<&str>,
+        fatal: Option<&FatalError>,
     ) -> Violation {
         let shape = cause.map_or_else(|| step.name.clone(), |cause| format!("{}/{cause}", step.name));
         let mut violation = Violation::stating("test", message).with_shape(shape);
-        process.excerpt.borrow().add_to(&mut violation, "the command");
+        process.excerpt.borrow().add_to(&mut violation, "the command", fatal);
         // A request that fails has its cause in a server.
         self.suite.deployment.output.add_last_errors(Some(step.node), &mut violation);
         violation
-    }
-}
-
-/// The first words of an error, up to its data. They tell the failures of one command apart, so that shrinking does not
-/// trade a failed check for a missing file.
-fn gist(line: &str) -> Option<String> {
-    let is_plain = |word: &&str| {
-        let has_data = word.contains(|letter: char| letter.is_numeric() || "'\"`([{<=".contains(letter));
-        // The name of a test may have a number.
-        !has_data || word.contains("::")
-    };
-    let words = Vec::from_iter(line.split_whitespace().take_while(is_plain).take(SIGNATURE_WORDS_MAX));
-    // A slash would begin another part of the signature.
-    let words = Vec::from_iter(words.iter().filter_map(|word| word.rsplit('/').next()));
-    Some(words.join(" ").trim_end_matches([':', ',', '-', ' ']).to_owned()).filter(|gist| !gist.is_empty())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_gist_of_an_error_has_none_of_its_data() {
-        for (line, expected) in [
-            ("AssertionError: charged twice: ['o17']", Some("AssertionError: charged twice")),
-            ("FileNotFoundError: [Errno 2] No such file", Some("FileNotFoundError")),
-            ("FAILED ../here/audit.py::test_1 - assert 3 == 2", Some("FAILED audit.py::test_1 - assert")),
-            ("==== 1 failed in 0.01s ====", None),
-        ] {
-            assert_eq!(gist(line).as_deref(), expected);
-        }
     }
 }

@@ -24,6 +24,7 @@ use sim::World;
 use timeline::{Event, GuestMessage, GuestRecord, Recorder, Timeline, What};
 
 use self::connection::SentSegment;
+use self::decoder::{Decoder, Side};
 
 struct SentPacket {
     id: u64,
@@ -71,6 +72,14 @@ impl Traffic {
         world.set_tap(Box::new(|_, _| ()));
         self.recorder.with(|timeline| rewrite(timeline, self.packets.take(), has_names));
     }
+}
+
+/// A request in words, from the start of its bytes. `None` if it may be a password of PostgreSQL, or has no text.
+pub(crate) fn request_words(bytes: &[u8]) -> Option<String> {
+    let decoded = Decoder::recognise(bytes).next(Side::Client, bytes).map(|(_, words)| words);
+    // The later lines of a request that was cut are headers, which may be secret.
+    let first_line = bytes.split(|byte| *byte == b'\r').next().filter(|line| !line.starts_with(b"p\0"));
+    decoded.or_else(|| first_line.map(text::printable)).filter(|words| !words.is_empty())
 }
 
 fn rewrite(timeline: &mut Timeline, packets: VecDeque<SentPacket>, has_names: bool) {
