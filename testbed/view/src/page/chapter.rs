@@ -17,6 +17,12 @@ pub struct Chapter {
     pub verdict: String,
     /// Why, in a sentence.
     pub reason: String,
+    /// What experiments say about the cause, line by line.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub cause: Vec<String>,
+    /// The findings of a search.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub findings: Vec<FindingCard>,
     /// The evidence, line by line.
     pub evidence: Vec<String>,
     /// The command that reproduces the result.
@@ -65,6 +71,30 @@ impl Chapter {
             self.sections.push(Section::Plots { title: title.to_owned(), about: about.to_owned(), plots });
         }
     }
+}
+
+/// One finding of a search, with all that a reader needs to start on it.
+#[derive(Clone, Debug, Default, Serialize)]
+#[non_exhaustive]
+pub struct FindingCard {
+    /// Its signatures. Several have one cause.
+    pub signatures: Vec<String>,
+    /// How it compares with an earlier search, in a word.
+    pub status: Option<&'static str>,
+    /// How that word is shown.
+    pub tone: Tone,
+    /// What is wrong, in a sentence.
+    pub message: String,
+    /// What experiments say about the cause, line by line.
+    pub cause: Vec<String>,
+    /// The evidence, line by line.
+    pub evidence: Vec<String>,
+    /// Names with their values.
+    pub facts: Vec<(&'static str, String)>,
+    /// The commands that repeat it, each after its name.
+    pub commands: Vec<(&'static str, String)>,
+    /// The title of the chapter with its run.
+    pub chapter: Option<String>,
 }
 
 /// What kind of verdict it is.

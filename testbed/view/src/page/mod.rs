@@ -19,7 +19,7 @@ use serde::Serialize;
 use sha2::{Digest as _, Sha256};
 use timeline::Timeline;
 
-pub use self::chapter::{Chapter, Curve, Mark, Plot, Section, Series, Tone};
+pub use self::chapter::{Chapter, Curve, FindingCard, Mark, Plot, Section, Series, Tone};
 use self::columns::TimelineColumns;
 
 /// A page stays below this size, in bytes.
@@ -39,6 +39,7 @@ const SCRIPT: &str = concat!(
     include_str!("assets/diagram.js"),
     include_str!("assets/panels.js"),
     include_str!("assets/player.js"),
+    include_str!("assets/findings.js"),
     include_str!("assets/page.js"),
 );
 /// Upper bounds on the bytes of markup around the page and around one chapter.

@@ -155,10 +155,14 @@ fn tell_crash(draft: &mut Draft<'_>, who: Address, all: &[Access<'_>], down: Ran
         draft.last_of(who, 0..crash, &|it| matches!(it.cause, Some(What::Prompt(_))) && !it.is_trouble());
     stop.filter(|stop| draft.steps[*stop].at == at).into_iter().for_each(|stop| draft.tell(stop, 0));
 
-    if of_service {
+    // These checks guess from the habits of our engines. A Linux program's losses come as clues, from its flow of data.
+    let guesses = draft.timeline.guests.is_none();
+    if of_service && guesses {
         let is_fatal = !draft.steps[down.end].is_recovery() && draft.timeline.groups() > 0;
         check_order(draft, who, (&before, &after), crash, is_fatal);
         check_compaction(draft, who, &before, crash);
+    }
+    if of_service {
         // The files that a first start creates say nothing.
         let started =
             draft.timeline.notes().find(|(_, it)| it.who == who && matches!(it.detail, Detail::Started(_)));
@@ -176,8 +180,10 @@ fn tell_crash(draft: &mut Draft<'_>, who: Address, all: &[Access<'_>], down: Ran
         };
         draft.steps[crash].remarks.push(remark);
     }
-    check_errors(draft, who, &before);
-    check_recovery(draft, who, &before, &after);
+    if guesses {
+        check_errors(draft, who, &before);
+        check_recovery(draft, who, &before, &after);
+    }
     let is_told = |it: &&Access<'_>| {
         matches!(it.kind, Kind::Read | Kind::Change(FileChange::Removed | FileChange::Resized(_)))
     };

@@ -113,7 +113,7 @@ fn tell_chosen(timeline: &Timeline, choose: impl FnOnce(&mut Vec<Reaction<'_>>))
     // Sentences look up other steps in the draft, so choose among copies.
     let mut reactions = Vec::from_iter(draft.steps.iter().chain(&draft.extra).cloned());
     choose(&mut reactions);
-    reactions.sort_by_key(|it| (it.rank == Importance::Failure, it.events.end, it.at, it.events.start));
+    reactions.sort_by_key(|it| (it.rank == Importance::Failure, it.at, it.events.end, it.events.start));
     let mut cluster = ClusterState::before(timeline);
     let step = |reaction: Reaction<'_>| Step {
         at: reaction.at,

@@ -12,23 +12,25 @@ function unpack(base64) {
   return new Response(new Response(bytes).body.pipeThrough(new DecompressionStream('gzip'))).json();
 }
 
-function header({ title, tone, verdict, reason, reproduce, facts }) {
+function header({ title, tone, verdict, reason, cause, reproduce, facts }) {
   return el('header', {},
     el('h1', {}, el('span', { id: 'verdict', class: tone }, `${SIGN[tone]} ${verdict}`), ' ', el('span', { id: 'title' }, title)),
     reason && el('p', { id: 'reason' }, reason.trim()),
+    causePanel(cause),
     el('dl', {},
       reproduce && el('div', { id: 'reproduce' }, el('dt', {}, 'reproduce:'), el('dd', {}, el('code', {}, reproduce))),
-      facts.map(([name, value]) => el('div', {}, el('dt', {}, name), el('dd', {}, value)))));
+      facts.map(factItem)));
 }
 
 // A table cell whose text is a chapter's title becomes a link to that chapter.
-function sections({ evidence, curves, events, sections }, chapters) {
+function sections({ findings, evidence, curves, events, sections }, chapters) {
   const places = new Map(chapters.map(({ title }, place) => [title, place + 1]));
   const cell = (text) => (places.has(text) ? el('a', { href: `#${places.get(text)}` }, text) : text);
   const content = ({ title, head, rows, about, plots }) => rows
     ? table(title, head, rows.map((row) => row.map(cell)))
     : [el('p', { class: 'dim' }, about), el('div', { class: 'plots' }, plots.map((plot) => (plot.marks ? marksPlot : linesPlot)(plot, events)))];
   return [
+    findings && section('Findings', findings.map((finding) => findingCard(finding, places, findings.length === 1))),
     evidence.length > 0 && section('Evidence', table('Evidence', ['What the check says'], evidence.map((line) => [el('samp', {}, line)]))),
     curves.length > 0 && el('div', { class: 'plots' }, curves.map(curvePlot)),
     sections.map((part) => section(part.title, content(part))),

@@ -43,7 +43,7 @@ function nodesPanel(run, group, cursor) {
   const indices = columns.map(([from, to]) => (from === to ? `#${from}` : `#${from}–${to}`));
   const key = (state, text) => el('span', {}, el('span', { class: `entry ${state} c1` }, 'e1'), text);
   return [
-    el('h2', {}, `Nodes and their logs${run.groups > 1 ? ` in group g${group}` : ''} at ${run.time(run.at[cursor])}`),
+    el('h2', {}, `Nodes${columns.length > 0 ? ' and their logs' : ''}${run.groups > 1 ? ` in group g${group}` : ''} at ${run.time(run.at[cursor])}`),
     table('Nodes', ['Node', 'Role', ...(hasCommits ? ['Commit'] : []), ...indices, 'Disk and last crash'], held.map(row)),
     el('p', { class: 'legend' }, columns.length > 0 && [
       key('committed', 'committed'), key('uncommitted', 'not committed'), key('unwritten', 'being written'),

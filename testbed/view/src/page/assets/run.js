@@ -11,12 +11,12 @@ const isOfDisk = (kind) => kind === KIND.disk || kind === KIND.flush || kind ===
 // A message's colour depends only on the name of its type, so that it is the same on all pages. The main messages of
 // the built-in protocols share a colour by their purpose.
 const TYPES_BY_COLOUR = [
-  'append appendentries accept propose store', // replication
+  'append appendentries accept propose store put set post patch insert update write', // replication, and a client's writes
   'appendack appendok appended accepted prepareok ack stored', // its acknowledgement
   'vote promise support doviewchange ackepoch found', // votes
-  'request',
+  'request get mget head select read', // a client's reads
   'requestvote prepare probe startviewchange notification query', // requests for votes
-  'response',
+  'response ok',
   'snapshot installsnapshot snap part newstate', // state transfer
   'requestprevote prevote cepoch',
   'appendreject appendrejected nack refused outdated trunc', // refusals

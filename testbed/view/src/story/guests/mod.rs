@@ -10,6 +10,7 @@ mod transfer;
 mod writes;
 
 use std::cmp::Reverse;
+use std::time::Duration;
 
 use contract::Time;
 use timeline::{Blame, Clue, Detail, GuestRecord, Timeline, What};
@@ -23,6 +24,8 @@ use super::reaction::{Reaction, Suspicion};
 const PROMPTS_MAX: usize = 4;
 /// How many faults are told as the circumstances of a suspicious step.
 const FAULTS_MAX: usize = 2;
+/// A node may hold a value for this long before it passes it on.
+const HOLDING_MAX: Duration = Duration::from_secs(2);
 /// This many steps about faults and files stay, however many offers there are.
 const CONTEXT_MIN: usize = 9;
 /// Background fills a story only up to this many steps.
@@ -65,24 +68,49 @@ pub(super) fn tell(draft: &mut Draft<'_>, guests: &GuestRecord, blame: &Blame) {
     for prompt in prompts.take(PROMPTS_MAX) {
         prompt.raise(Importance::Related);
     }
-    // A shrunk run needs each of its faults, however early.
-    rank::add_context_since(draft, Time::ZERO);
+    if timeline.groups() > 0 {
+        // The steps of replicas need their elections.
+        rank::add_context_since(draft, Time::ZERO);
+    }
+    let values =
+        offers.iter().filter(|(relevance, _)| *relevance == Relevance::Value).map(|(_, step)| step.at);
+    for at in downs_after(timeline, &Vec::from_iter(values)) {
+        tell_fault(draft, at);
+    }
+    for at in &guests.notable_faults {
+        tell_fault(draft, *at);
+    }
     if let Some(first) = suspects.iter().min() {
         tell_faults_at(draft, *first);
     }
     fill(draft, offers);
 }
 
+/// When nodes first go down soon after the failing value has moved. They may have held it.
+fn downs_after(timeline: &Timeline, moves: &[Time]) -> Vec<Time> {
+    let follows_move = |down: &Time| moves.iter().any(|at| at <= down && down.since(*at) <= HOLDING_MAX);
+    let downs = timeline.bands.iter().filter(|band| band.is_down).map(|band| band.from);
+    downs.filter(follows_move).take(FAULTS_MAX).collect()
+}
+
+/// Tells the faults that begin at a time, and their ends.
+fn tell_fault(draft: &mut Draft<'_>, at: Time) {
+    let bands = draft.timeline.bands.iter().filter(|band| band.from == at);
+    let ends = Vec::from_iter(bands.filter_map(|band| band.until));
+    for step in &mut draft.steps {
+        match step.cause {
+            Some(What::Fault(_) | What::Down(_)) if step.at == at => step.raise(Importance::Evidence),
+            Some(What::Heal(_) | What::Up) if ends.contains(&step.at) => step.raise(Importance::Context),
+            _ => {}
+        }
+    }
+}
+
 /// Tells the latest faults that are in force at a time. A run that is not shrunk has many later ones.
 fn tell_faults_at(draft: &mut Draft<'_>, at: Time) {
     let bands = draft.timeline.bands.iter().rev();
     for band in bands.filter(|band| (band.from..=band.until.unwrap_or(at)).contains(&at)).take(FAULTS_MAX) {
-        let is_start = |step: &&mut Reaction<'_>| {
-            step.at == band.from && matches!(step.cause, Some(What::Fault(_) | What::Down(_)))
-        };
-        if let Some(step) = draft.steps.iter_mut().find(is_start) {
-            step.raise(Importance::Evidence);
-        }
+        tell_fault(draft, band.from);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use contract::{Address, StreamId};
+use contract::{Address, StreamId, Time};
 use timeline::{GuestMessage, Timeline};
 
 use super::subject::Subject;
@@ -17,6 +17,8 @@ const NEIGHBOURS: usize = 2;
 const FAULTS_MAX: usize = 2;
 /// A request that gets the same reply this often is a poll, and no retry.
 const POLLS_MIN: usize = 3;
+/// How many retries are told.
+const RETRIES_MAX: usize = 3;
 
 struct Exchange<'a> {
     connection: StreamId,
@@ -26,6 +28,8 @@ struct Exchange<'a> {
     close: Option<&'a Transfer<'a>>,
     /// Whether it lacks a reply, although its sender gets others from the same receiver.
     is_unanswered: bool,
+    /// Whether other requests were open with it, so that nothing says which reply is its own.
+    is_pipelined: bool,
 }
 
 pub(super) fn offers(timeline: &Timeline, subject: &Subject, transfers: &[Transfer<'_>]) -> Vec<Offer> {
@@ -33,26 +37,46 @@ pub(super) fn offers(timeline: &Timeline, subject: &Subject, transfers: &[Transf
     if !subject.is_doubled {
         drop_polls(&mut all, subject);
     }
-    let chosen = choose(timeline, subject, &all);
-    let mut offers = Vec::new();
-    let mut attempts: Vec<&Exchange<'_>> = Vec::new();
-    for (index, relevance) in chosen {
-        let exchange = &all[index];
-        let first = exchange.first;
-        let mut step = Reaction::told(first.at, first.event, exchange.sentence(timeline, subject));
-        if matches!(first.part, GuestMessage::Request(_))
-            && subject.has_value(&first.words)
-            && first.arrived().is_some()
-        {
-            if let Some(earlier) = attempts.iter().rfind(|earlier| exchange.repeats(earlier)) {
-                let suspicion = if subject.is_doubled { Suspicion::Strong } else { Suspicion::Weak };
-                step.hint(suspicion, exchange.repetition(earlier, timeline, subject));
-            }
-            attempts.push(exchange);
-        }
-        offers.push((relevance, step));
+    let mut chosen = choose(timeline, subject, &all);
+    let retries = retries(subject, &all);
+    for (retry, earlier) in &retries {
+        chosen.extend([(*retry, Relevance::Value), (*earlier, Relevance::Value)]);
     }
-    offers
+    let offer = |(index, relevance): (usize, Relevance)| {
+        let exchange = &all[index];
+        let mut step =
+            Reaction::told(exchange.first.at, exchange.first.event, exchange.sentence(timeline, subject));
+        if let Some(earlier) = retries.get(&index) {
+            let suspicion = if subject.is_doubled { Suspicion::Strong } else { Suspicion::Weak };
+            step.hint(suspicion, exchange.repetition(&all[*earlier], timeline, subject));
+        }
+        (relevance, step)
+    };
+    chosen.into_iter().map(offer).collect()
+}
+
+/// Some requests with the value that repeat an earlier one, each with that one. Those after a missing reply come first.
+fn retries(subject: &Subject, all: &[Exchange<'_>]) -> BTreeMap<usize, usize> {
+    let is_attempt = |exchange: &Exchange<'_>| {
+        let first = exchange.first;
+        matches!(first.part, GuestMessage::Request(_))
+            && first.arrived().is_some()
+            && subject.has_value(&first.words)
+    };
+    let mut attempts: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
+    let mut retries = Vec::new();
+    for (index, exchange) in all.iter().enumerate().filter(|(_, exchange)| is_attempt(exchange)) {
+        let alike = attempts.entry(&exchange.first.words).or_default();
+        // A pipelined request may be a poll that had its answer.
+        if let Some(earlier) = alike.iter().rfind(|earlier| exchange.repeats(&all[**earlier]))
+            && (subject.is_doubled || !all[*earlier].is_pipelined)
+        {
+            retries.push((index, *earlier));
+        }
+        alike.push(index);
+    }
+    retries.sort_by_key(|(retry, earlier)| !all[*earlier].lacks_reply_at(all[*retry].first.at));
+    retries.into_iter().take(RETRIES_MAX).collect()
 }
 
 fn exchanges<'a>(transfers: &'a [Transfer<'a>]) -> Vec<Exchange<'a>> {
@@ -60,6 +84,8 @@ fn exchanges<'a>(transfers: &'a [Transfer<'a>]) -> Vec<Exchange<'a>> {
     let mut open: BTreeMap<StreamId, usize> = BTreeMap::new();
     // Once two requests are open together, nothing says which one a reply answers.
     let mut pipelined = BTreeSet::new();
+    // When the latest reply of each connection arrived.
+    let mut replied: BTreeMap<StreamId, Time> = BTreeMap::new();
     for transfer in transfers {
         let alone = |connection| Exchange {
             connection,
@@ -67,18 +93,26 @@ fn exchanges<'a>(transfers: &'a [Transfer<'a>]) -> Vec<Exchange<'a>> {
             reply: None,
             close: None,
             is_unanswered: false,
+            is_pipelined: false,
         };
         match *transfer.part {
             GuestMessage::Request(connection) => {
-                if open.insert(connection, all.len()).is_some() {
+                if let Some(earlier) = open.insert(connection, all.len()) {
+                    all[earlier].is_pipelined = true;
                     pipelined.insert(connection);
+                } else if replied.get(&connection).is_some_and(|at| transfer.at.since(*at) > LATE) {
+                    // After a silence, the earlier requests have all had their replies.
+                    pipelined.remove(&connection);
                 }
-                all.push(alone(connection));
+                all.push(Exchange { is_pipelined: pipelined.contains(&connection), ..alone(connection) });
             }
-            GuestMessage::Reply(connection) => match open.remove(&connection) {
-                Some(request) if !pipelined.contains(&connection) => all[request].reply = Some(transfer),
-                _ => all.push(alone(connection)),
-            },
+            GuestMessage::Reply(connection) => {
+                replied.insert(connection, transfer.arrived().unwrap_or(Time::FAR));
+                match open.remove(&connection) {
+                    Some(request) if !pipelined.contains(&connection) => all[request].reply = Some(transfer),
+                    _ => all.push(alone(connection)),
+                }
+            }
             GuestMessage::Close(connection) if let Some(request) = open.get(&connection) => {
                 all[*request].close = Some(transfer);
             }
@@ -161,18 +195,25 @@ impl Exchange<'_> {
             && (own.to == earlier.to || own.from == earlier.from && own.at.since(earlier.at) > LATE)
     }
 
+    fn lacks_reply_at(&self, time: Time) -> bool {
+        !self.is_pipelined && self.reply.and_then(Transfer::arrived).is_none_or(|at| at > time)
+    }
+
     fn repetition(&self, earlier: &Self, timeline: &Timeline, subject: &Subject) -> String {
         let route = |it: &Transfer<'_>| {
             let [from, to] = [it.from, it.to].map(|machine| timeline.names.of(machine));
             format!("by {from} to {to} at {}", seconds(timeline, it.at))
         };
-        let was_answered = earlier.reply.and_then(Transfer::arrived).is_some_and(|at| at <= self.first.at);
         format!(
             "{} is sent twice, and arrives twice: {}, and {}.{}",
             subject.quote(&self.first.words),
             route(earlier.first),
             route(self.first),
-            if was_answered { "" } else { " No reply to the first had arrived by then." }
+            if earlier.lacks_reply_at(self.first.at) {
+                " No reply to the first had arrived by then."
+            } else {
+                ""
+            }
         )
     }
 

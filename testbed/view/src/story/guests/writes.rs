@@ -28,6 +28,10 @@ pub(super) fn offers(timeline: &Timeline, guests: &GuestRecord, subject: &Subjec
                 bytes.start
             );
             offers.push((relevance, step_at(timeline, *at, text)));
+            if let Some((at, name)) = next_rename(&uses[index..]) {
+                let text = format!("{node} renames {place} to {name}. It had written `{value}` there.");
+                offers.push((relevance, step_at(timeline, at, text)));
+            }
             let end = path.and_then(|path| end_of_copy(timeline, uses[index], path, bytes));
             if let Some((at, change)) = end.filter(|(at, _)| *at <= subject.until) {
                 let text = format!("{node} {change}. It had written `{value}` there.");
@@ -61,7 +65,8 @@ fn next_sync(timeline: &Timeline, uses: &[&FileUse], bytes: &Range<u64>, until: 
     let down = downs.map(|band| band.from).find(|at| (write.at..=until).contains(at));
     let later = uses.iter().take_while(|it| it.at <= down.unwrap_or(until));
     let mut syncs = later.filter(|it| {
-        (it.node, it.file) == (write.node, write.file) && !matches!(it.action, FileAction::Write(..))
+        (it.node, it.file) == (write.node, write.file)
+            && matches!(it.action, FileAction::Sync(_) | FileAction::FailedSync)
     });
     let covers = |it: &&&FileUse| matches!(&it.action, FileAction::Sync(synced) if synced.start < bytes.end && bytes.start < synced.end);
     match (syncs.find(covers), down) {
@@ -76,6 +81,13 @@ fn next_sync(timeline: &Timeline, uses: &[&FileUse], bytes: &Range<u64>, until: 
         (None, Some(down)) => format!("No sync follows before it goes down at {}.", seconds(timeline, down)),
         (None, None) => "No sync follows.".to_owned(),
     }
+}
+
+/// When the file of the write that `uses` begins with gets another name, and that name.
+fn next_rename<'a>(uses: &[&'a FileUse]) -> Option<(Time, &'a str)> {
+    let mut of_file = uses.iter().filter(|it| (it.node, it.file) == (uses[0].node, uses[0].file));
+    of_file
+        .find_map(|it| if let FileAction::Rename(name) = &it.action { Some((it.at, &**name)) } else { None })
 }
 
 /// When and how the node first destroys a write's file, or that part of it.
