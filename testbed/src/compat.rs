@@ -223,6 +223,8 @@ impl From<Replay> for SavedRun {
             scenario,
             spec: (&plan).into(),
             verdict,
+            full_signature: None,
+            simulated: None,
             digest,
             fired,
             trail,

@@ -22,6 +22,7 @@
 //! ```
 
 pub mod batch;
+pub mod cause;
 pub mod compare;
 mod compat;
 pub mod explain;
@@ -46,6 +47,7 @@ pub mod shrink;
 pub mod sweep;
 pub mod twice;
 pub mod units;
+pub mod variants;
 
 #[expect(deprecated, reason = "a released path")]
 pub use ::run::compat::{Run, RunOptions};

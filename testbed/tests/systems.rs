@@ -9,7 +9,7 @@ use contract::{FailureModel, NodeId, Seed, Time};
 use run::nemesis::{Calendar, Capabilities, Nodes, OwnFault, OwnFaults};
 use run::plan::{Action, Draw, Kind, PlannedFault, Target, Targets, Trigger};
 use run::spec::{Exposure, FaultDetails};
-use run::{Harness, RunContext, RunResult, RunSpec, System, SystemProfile, inject};
+use run::{Harness, RunContext, RunResult, RunSpec, System, SystemProfile, inject_fault};
 use seedbed_testbed::scenario::Scenario;
 use seedbed_testbed::timeline::{Sentence, sentence};
 use sim::{Event, Fault, Injected, World};
@@ -45,8 +45,8 @@ impl Nodes for IdleNodes {
         self.world.is_up(node)
     }
 
-    fn inject(&mut self, fault: &Fault) -> (Injected, Option<String>) {
-        inject(&self.world, fault)
+    fn inject(&mut self, fault: &Fault) -> (Injected, Option<Sentence>) {
+        inject_fault(&self.world, fault)
     }
 
     fn recover(&mut self, injected: Injected) {

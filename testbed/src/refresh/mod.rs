@@ -4,10 +4,12 @@
 //! usually still there. The search tries runs at several [distances](Distance) in turns. Effort is counted in runs and
 //! events, and the first find in order wins. So the result does not depend on the machine's speed or the threads.
 //!
-//! `nearby.rs` draws the runs, `outcome.rs` compares each with the saved one, and `search.rs` orders them.
+//! `nearby.rs` draws the runs, `outcome.rs` compares each with the saved one, and `search.rs` orders them. `retry.rs`
+//! asks whether a saved finding is gone.
 
 mod nearby;
 mod outcome;
+mod retry;
 mod search;
 
 use run::{RunContext, RunSpec};
@@ -21,6 +23,7 @@ use crate::shrink::{Effort, shrink_on};
 
 pub use nearby::Distance;
 pub use outcome::Misses;
+pub use retry::{Retry, retry};
 pub use search::{NearbyFailure, NearbyRuns, search_nearby};
 
 /// A run is shrunk if it has more than this many times the saved run's events, or more faults.

@@ -40,7 +40,7 @@ pub(super) enum Miss {
     Inconclusive,
     BadInput(String),
     Known,
-    Other { signature: String },
+    Other { signature: String, is_late: bool },
 }
 
 /// The numbers of runs without the saved finding. Only those that `passed` speak for a fix.
@@ -58,8 +58,11 @@ pub struct Misses {
     pub bad_input: Option<String>,
     /// They ended with a known finding.
     pub known: u64,
-    /// They ended with another finding, by its signature.
+    /// They ended with another finding, by its short signature.
     pub other: BTreeMap<String, u64>,
+    /// Those among the others that lasted about as long as the saved run. Their findings have not hidden the saved one.
+    #[serde(skip)]
+    pub(crate) late: u64,
 }
 
 impl Misses {
@@ -73,7 +76,10 @@ impl Misses {
                 self.bad_input.get_or_insert(why);
             }
             Miss::Known => self.known += 1,
-            Miss::Other { signature } => *self.other.entry(signature).or_default() += 1,
+            Miss::Other { signature, is_late } => {
+                *self.other.entry(signature).or_default() += 1;
+                self.late += u64::from(is_late);
+            }
         }
     }
 }
@@ -99,7 +105,11 @@ impl NearbyRun {
             Ending::Passed if is_idle(saved, &result) => Miss::Idle,
             Ending::Passed => Miss::Passed,
             Ending::Violation(_) if KnownFinding::of_run(known, &result).is_some() => Miss::Known,
-            Ending::Violation(violation) => Miss::Other { signature: violation.signature.clone() },
+            Ending::Violation(violation) => Miss::Other {
+                signature: violation.short_signature().to_owned(),
+                // The length of a start-up varies a little.
+                is_late: saved.simulated.is_some_and(|end| result.report.simulated.0 >= end.0 / 10 * 9),
+            },
             Ending::BadInput(why) => Miss::BadInput(why.clone()),
             _ => Miss::Inconclusive,
         };
@@ -128,7 +138,9 @@ pub(super) fn has_saved_verdict(
         return false;
     }
     let report = &result.report;
-    let is_alike = saved.fails_alike(report) || is_same_assertion(saved, &result.ending);
+    let signature = result.ending.violation().map(|violation| &violation.signature);
+    let has_error = saved.full_signature.is_none() || saved.full_signature.as_ref() == signature;
+    let is_alike = has_error && saved.fails_alike(report) || is_same_assertion(saved, &result.ending);
     is_alike && (spec.bugs == Bugs::NONE || passes_without_its_bug(spec, limits))
 }
 

@@ -10,6 +10,7 @@ use std::path::Path;
 
 use bundle::Bundle;
 use checker::formats::text;
+use contract::Time;
 use contract::placement::{GROUPS_MAX, SERVERS_MAX};
 #[cfg(feature = "explore")]
 use explore::Trace;
@@ -25,7 +26,7 @@ use crate::fingerprint::Fingerprints;
 use crate::limits;
 use crate::plan::{self, Branch};
 use crate::registry::{self, Named};
-use crate::report::{FindingKind, Fired, Report, Subjects, Verdict};
+use crate::report::{FindingKind, Fired, Report, Subjects, Verdict, Violation};
 use crate::scenario::{KnownFinding, Source};
 use crate::trail::{Recorder, Trail};
 
@@ -47,6 +48,12 @@ pub struct SavedRun {
     pub spec: RunSpec,
     /// The verdict of the run.
     pub verdict: Verdict,
+    /// The [signature](Self::signature) of its violation, unless the verdict has the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) full_signature: Option<String>,
+    /// When the run ended. Replays of 0.4.0 lack it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) simulated: Option<Time>,
     /// The things that its violation is about. They do not count when a run is compared with it.
     #[serde(default, skip_serializing_if = "Subjects::is_empty")]
     pub subjects: Subjects,
@@ -84,6 +91,8 @@ impl SavedRun {
             scenario,
             spec,
             verdict,
+            full_signature: None,
+            simulated: None,
             digest,
             fired: Vec::new(),
             trail: Trail::default(),
@@ -109,8 +118,25 @@ impl SavedRun {
     /// The replay of a finished run, whose busy loops are all in `spec`.
     pub(crate) fn of_result(scenario: Source, spec: RunSpec, run: &run::RunResult, trail: Trail) -> Self {
         let fingerprints = run.guests.as_ref().map(Fingerprints::of);
-        let subjects = run.ending.violation().map(|it| (*it.subjects).clone()).unwrap_or_default();
-        Self { subjects, fingerprints, ..Self::new(scenario, spec, &run.report, trail) }
+        let mut replay = Self { fingerprints, ..Self::new(scenario, spec, &run.report, trail) };
+        if let Some(violation) = run.ending.violation() {
+            replay.describe(violation, run.report.simulated);
+        }
+        replay
+    }
+
+    /// Adds the facts of a violation that its verdict lacks. `end` is the end of its run.
+    pub(crate) fn describe(&mut self, violation: &Violation, end: Time) {
+        let is_finer = violation.signature != violation.short_signature();
+        self.full_signature = is_finer.then(|| violation.signature.clone());
+        self.simulated = Some(end);
+        self.subjects = (*violation.subjects).clone();
+    }
+
+    /// The [signature](Violation::signature) of its violation. A replay of 0.4.0 has only the short one.
+    pub fn signature(&self) -> Option<&str> {
+        let Verdict::Violation(finding) = &self.verdict else { return None };
+        Some(self.full_signature.as_ref().unwrap_or(&finding.signature))
     }
 
     /// The commands that using this replay may run: those of its spec, and those of its scenario. A search for a
@@ -123,7 +149,8 @@ impl SavedRun {
     /// Whether its violation fits a known finding.
     pub fn shows(&self, known: &KnownFinding) -> bool {
         let Verdict::Violation(finding) = &self.verdict else { return false };
-        known.matches(&finding.signature, &self.subjects, &self.fired)
+        let mut signatures = self.full_signature.iter().chain([&finding.signature]);
+        signatures.any(|signature| known.matches(signature, &self.subjects, &self.fired))
     }
 
     /// Whether a report has the saved digest and verdict.

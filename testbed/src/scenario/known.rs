@@ -95,11 +95,17 @@ impl KnownFinding {
     /// The first of `known` that fits the violation of a run.
     pub fn of_run<'a>(known: &'a [Self], run: &RunResult) -> Option<&'a Self> {
         let violation = run.ending.violation()?;
-        known.iter().find(|it| it.matches(&violation.signature, &violation.subjects, &run.report.fired))
+        let signatures = [&violation.signature, violation.short_signature()];
+        let fits =
+            |it: &&Self| signatures.iter().any(|own| it.matches(own, &violation.subjects, &run.report.fired));
+        known.iter().find(fits)
     }
 
-    /// Whether it accepts this signature together with failures that have other causes.
-    pub(crate) fn is_broad_for(&self, signature: &str) -> bool {
+    /// Whether it accepts a failure together with others that have other causes. `signature` is the short form of `full`.
+    pub(crate) fn is_broad_for(&self, signature: &str, full: &str) -> bool {
+        if full != signature && self.signatures.iter().any(|listed| listed == full) {
+            return false;
+        }
         let check = signature.split('/').next().unwrap_or_default();
         if FindingKind::of_check(check) == FindingKind::Test {
             // The whole signature of a test names its assertion or its error. Other lines of its output may be alike.

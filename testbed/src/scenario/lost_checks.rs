@@ -38,8 +38,9 @@ pub(super) fn warnings(commands: &CommandSpec) -> BTreeSet<Warning> {
         for text in texts.iter().filter(|text| !text.contains(" -e")) {
             let words = text.split([' ', '\n', '\'', '"']).map(|word| word.trim_start_matches("{here}/"));
             warnings.extend(words.filter_map(|name| of_script(&commands.folder, name, is_verdict)));
-            let inline = inline_script(text).filter(|_| is_verdict);
-            warnings.extend(inline.and_then(|script| of_shell("test.finally", script, true)));
+            if is_verdict && let Some(script) = inline_script(text) {
+                warnings.extend(of_shell("test.finally", script, true));
+            }
         }
     }
     warnings
@@ -67,7 +68,7 @@ fn of_script(folder: &Path, name: &str, is_verdict: bool) -> Option<Warning> {
         let what = format!("the result of `main()` in `{name}` cannot fail the test");
         return Some((what, "exit with it"));
     }
-    if let Some(line) = unchecked_wait(&script).filter(|_| is_verdict) {
+    if is_verdict && let Some(line) = unchecked_wait(&script) {
         let what =
             format!("the test passes even if the loop in line {line} of `{name}` runs out of attempts");
         return Some((what, "check the result after the loop"));

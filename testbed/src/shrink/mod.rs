@@ -122,7 +122,7 @@ impl ShrunkRun {
     /// Its replay, without another run. Unlike [`SavedRun::record`], this leaves the [trail](SavedRun::trail) empty.
     pub fn replay(&self, scenario: Source) -> SavedRun {
         let mut replay = SavedRun::new(scenario, self.spec.clone(), &self.report, Trail::default());
-        replay.subjects = (*self.violation.subjects).clone();
+        replay.describe(&self.violation, self.report.simulated);
         let host = self.spec.system.commands.as_ref().map(|it| it.host.clone()).unwrap_or_default();
         replay.fingerprints = self.host_paths.as_ref().map(|paths| Fingerprints::of_paths(host, paths));
         replay

@@ -18,6 +18,7 @@ mod caveat;
 mod control;
 mod index_set;
 pub mod isolated;
+mod kinds;
 mod record;
 #[cfg(feature = "saved-sweeps")]
 pub mod saved;
@@ -29,6 +30,7 @@ mod work;
 pub use sim::code::{FileCoverage, FunctionCoverage};
 
 pub use caveat::{Caveat, Conclusion};
+pub use kinds::KindEffect;
 pub use record::{RunRecord, summary, summary_evidence};
 pub use select::{Selection, SelectionError};
 pub use tally::{Count, Group, Outcome, Tally};

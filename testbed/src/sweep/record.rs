@@ -11,10 +11,11 @@ use sim::Digest;
 use super::control::control_of;
 use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
+use crate::plan::Kind;
 use crate::registry::run_spec_within;
 use crate::replay::SavedRun;
 use crate::report::{
-    Basis, BasisFact, Ending, Explanation, Finding, FindingKind, Properties, RunWarning, SITUATIONS,
+    Basis, BasisFact, Ending, Explanation, Fact, Finding, FindingKind, Properties, RunWarning, SITUATIONS,
     Violation, lasting,
 };
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
@@ -45,6 +46,12 @@ pub struct RunRecord {
     own: BTreeMap<String, u64>,
     #[serde(skip_serializing_if = "is_default")]
     outcome: Outcome,
+    /// The [short signature](Violation::short_signature) of the violation, unless the outcome has the same.
+    #[serde(skip_serializing_if = "is_default")]
+    short_signature: Option<String>,
+    /// The kinds of faults in its plan. A run that fails early meets only some, so those that struck would mislead.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(super) kinds: BTreeSet<Kind>,
     /// The name of the known finding that the violation fits.
     #[serde(skip_serializing_if = "is_default")]
     pub(super) known_finding: Option<String>,
@@ -148,9 +155,17 @@ pub fn summary_evidence(finding: &Finding) -> &[String] {
     &finding.evidence[..finding.evidence.len().min(summary_lines_max(finding.kind()))]
 }
 
-/// The message and the evidence that a summary shows, for people.
+/// The message and the evidence that a summary shows, for people. The traces of faults are always among that.
 pub fn summary(violation: &Violation) -> Explanation {
-    violation.account().summary(summary_lines_max(violation.kind))
+    let mut account = violation.account();
+    let mut lines_max = summary_lines_max(violation.kind);
+    if lines_max == 0
+        || violation.kind == FindingKind::Liveness && violation.traces_of_faults().next().is_some()
+    {
+        account.facts.retain(Fact::is_trace_of_fault);
+        lines_max = usize::MAX;
+    }
+    account.summary(lines_max)
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -248,6 +263,7 @@ impl RunRecord {
             seed: seed.0,
             number,
             passed_over: spec.passed_over.clone(),
+            kinds: spec.faults().map(|fault| fault.action.kind).collect(),
             ..record
         };
         if is_violation {
@@ -374,6 +390,12 @@ impl RunRecord {
             ..Self::default()
         }
         .with_violation(ending.violation().cloned().map(Box::new));
+        if let (Outcome::Violation { signature, .. }, Some(violation)) =
+            (&mut record.outcome, ending.violation())
+            && *signature != violation.signature
+        {
+            record.short_signature = Some(std::mem::replace(signature, violation.signature.clone()));
+        }
         record.evidence = record.finding().map(summary_evidence).unwrap_or_default().to_vec();
         record
     }
@@ -381,6 +403,11 @@ impl RunRecord {
     /// The run's seed.
     pub fn seed(&self) -> Seed {
         Seed(self.seed)
+    }
+
+    #[cfg(feature = "saved-sweeps")]
+    pub(super) fn simulated(&self) -> contract::Time {
+        contract::Time(self.ns)
     }
 
     /// The number that stands for the seed in the list of seeds.
@@ -410,6 +437,10 @@ impl RunRecord {
 
     pub(super) fn signature(&self) -> Option<&String> {
         if let Outcome::Violation { signature, .. } = &self.outcome { Some(signature) } else { None }
+    }
+
+    pub(super) fn short_signature(&self) -> Option<&String> {
+        self.short_signature.as_ref().or(self.signature())
     }
 
     /// The signature of its violation, unless that is a known finding.

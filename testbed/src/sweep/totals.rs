@@ -8,6 +8,7 @@ use contract::Seed;
 use serde::{Serialize, Serializer};
 
 use super::index_set::IndexSet;
+use super::kinds::{KindCounts, KindEffect};
 use super::{Group, RunRecord, Tally, Task, Work};
 use crate::batch::{Runner, Workers};
 use crate::replay::SavedRun;
@@ -76,6 +77,7 @@ pub struct ScenarioTotals<'a> {
     /// The inconclusive runs without bad input.
     pub(super) undecided: Tally,
     usual: UsualTally,
+    kinds: KindCounts,
     /// The warnings that all passing runs share. `None` before the first pass.
     pub(super) warnings: Option<BTreeSet<RunWarning>>,
 }
@@ -116,6 +118,11 @@ pub struct FindingDetails {
     pub violation: Option<Violation>,
     /// Empty unless the sweep saves replays.
     pub replays: SavedReplays,
+    /// The [short signature](Violation::short_signature) of its lowest seed.
+    pub short_signature: String,
+    /// Its lowest seeds, at most [`Tally::KEPT_SEEDS`].
+    pub seeds: BTreeSet<Seed>,
+    kinds: KindCounts,
     /// The failed assertions that the run of the lowest seed goes beyond.
     passed_over: BTreeSet<String>,
 }
@@ -213,6 +220,7 @@ impl<'a> Sweep<'a> {
             provisional: Vec::new(),
             busy_passes: Tally::default(),
             usual: UsualTally::default(),
+            kinds: KindCounts::default(),
             warnings: None,
         };
         Self {
@@ -297,6 +305,9 @@ impl<'a> Sweep<'a> {
         totals.provisional.extend(record.is_provisional.then_some(index));
         record.add_to(&mut totals.tally);
         totals.usual.add(&record.usual);
+        if record.digest.is_some() {
+            totals.kinds.add(&record.kinds);
+        }
         totals.properties.add(&record.properties);
         totals.basis.add(&record.basis);
         totals.further_findings += record.further_findings();
@@ -305,7 +316,9 @@ impl<'a> Sweep<'a> {
         {
             known.runs += 1;
             known.first = Some(known.first.map_or(record.seed(), |first| first.min(record.seed())));
-            if let Some(signature) = record.signature().filter(|it| known.finding.is_broad_for(it)) {
+            if let Some((signature, full)) = record.short_signature().zip(record.signature())
+                && known.finding.is_broad_for(signature, full)
+            {
                 let example = (record.seed(), record.summary().message);
                 let lowest = totals
                     .broadly_known
@@ -334,7 +347,13 @@ impl<'a> Sweep<'a> {
         }
         for (signature, record) in record.new_findings() {
             let details = totals.details.entry(signature.clone()).or_default();
+            details.kinds.add(&record.kinds);
+            details.seeds.insert(record.seed());
+            if details.seeds.len() > Tally::KEPT_SEEDS {
+                details.seeds.pop_last();
+            }
             if totals.tally.findings[signature].first == record.seed() {
+                details.short_signature.clone_from(record.short_signature().unwrap_or(signature));
                 details.evidence.clone_from(&record.evidence);
                 details.summary = record.summary();
                 details.violation = record.violation().cloned();
@@ -452,6 +471,11 @@ impl ScenarioTotals<'_> {
         self.tally.findings.keys().map(|signature| self.finding(signature))
     }
 
+    /// The kinds of faults with which a finding is clearly more common, the clearest first.
+    pub fn likelier_kinds(&self, finding: &FindingDetails) -> Vec<KindEffect> {
+        finding.kinds.effects_among(&self.kinds)
+    }
+
     pub(super) fn finding<'a>(&'a self, signature: &'a str) -> SweepFinding<'a> {
         let (group, details) = (&self.tally.findings[signature], &self.details[signature]);
         SweepFinding { work: self.work, scenario: self.scenario, signature, group, details }
@@ -462,6 +486,12 @@ impl SweepFinding<'_> {
     /// The plan of the lowest failing seed.
     pub fn spec(&self) -> RunSpec {
         self.work.spec_again(self.scenario, self.group.first, &self.details.passed_over)
+    }
+
+    /// The plans of the next failing seeds.
+    pub fn further_specs(&self) -> impl Iterator<Item = RunSpec> {
+        let spec = |seed: &Seed| self.work.spec_again(self.scenario, *seed, &self.details.passed_over);
+        self.details.seeds.iter().skip(1).map(spec)
     }
 }
 

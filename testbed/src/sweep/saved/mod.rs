@@ -156,8 +156,11 @@ fn replay_of(
     if let Some(replay) = record.replay.as_deref() {
         return Some(replay.clone());
     }
-    let unrecorded = record.finding().zip(record.digest).map(|(finding, digest)| {
-        SavedRun::unrecorded(source.clone(), spec.clone(), Verdict::Violation(finding.clone()), digest)
+    let unrecorded = record.violation().zip(record.digest).map(|(violation, digest)| {
+        let verdict = Verdict::Violation(violation.clone().into());
+        let mut replay = SavedRun::unrecorded(source.clone(), spec.clone(), verdict, digest);
+        replay.describe(violation, record.simulated());
+        replay
     });
     if record.is_provisional {
         return unrecorded;
