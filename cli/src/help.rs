@@ -5,6 +5,7 @@ use std::fmt::Write;
 use clap::{Command, CommandFactory};
 
 use crate::args::Args;
+use crate::wrap;
 
 const GROUPS: [(&str, &[&str]); 7] = [
     ("Find failures", &["run", "sweep", "hunt", "explore", "maelstrom"]),
@@ -63,7 +64,9 @@ pub(crate) fn command() -> Command {
         page,
         "`seedbed help COMMAND` describes a command.\n\n{heading}Options:{heading:#}\n{{options}}{{after-help}}"
     );
-    command.help_template(page)
+    // Without a terminal, lines stay whole for `grep`. clap takes 0 for that.
+    let width = wrap::columns(&console::Term::stdout()).unwrap_or(0);
+    command.help_template(page).term_width(width)
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 
 mod args;
 mod basis;
+mod cause;
 mod changes;
 mod commands;
 mod examples;
@@ -34,6 +35,7 @@ mod stopwatch;
 mod term;
 mod text;
 mod thread_pool;
+mod triage;
 mod values;
 mod version;
 mod views;

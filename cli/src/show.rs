@@ -4,7 +4,9 @@ use std::fmt::Write;
 use std::time::Duration;
 
 use testbed::RunSpec;
-use testbed::report::{Ending, Explanation, FaultLog, FiredFault, GuestReport, NodeAnswers, Violation};
+use testbed::report::{
+    Ending, Explanation, FaultLog, FiredFault, GuestReport, NodeAnswers, Violation, notable_faults,
+};
 use testbed::spec::{MaelstromSpec, Place};
 use testbed::timeline::NodeNames;
 use testbed::timeline::sentence::rounded_time;
@@ -17,7 +19,7 @@ use crate::text::{bytes, count, counted, one_line, short, span, table};
 use crate::wrap::wrapped;
 
 /// How many faults the summary of a run of commands lists.
-const LAST_FAULTS: usize = 5;
+const FAULTS_MAX: usize = 5;
 
 /// The maximum number of evidence lines printed. `--json` has all of them.
 const EVIDENCE_MAX: usize = 60;
@@ -33,24 +35,32 @@ pub(crate) fn verdict(verdict: &Verdict, out: OutputStream, term: &Terminal) -> 
 }
 
 /// A line of a list of faults.
-fn fault(FiredFault { at, name, trigger, effect, .. }: &FiredFault, names: &NodeNames) -> String {
+pub(crate) fn fault(FiredFault { at, name, trigger, effect, .. }: &FiredFault, names: &NodeNames) -> String {
     let cause = trigger.as_ref().map_or(String::new(), |it| format!(" ({})", it.for_people(names)));
-    format!("  {} {name}{cause}: {}\n", rounded_time(*at), effect.for_people(names))
+    format!("  {} {name}{cause}: {}", rounded_time(*at), effect.for_people(names))
 }
 
-/// The faults that fired, under a heading. Without `verbose`, a run of commands gets only the latest.
-pub(crate) fn faults(spec: &RunSpec, log: &FaultLog, verbose: bool) -> String {
-    let fired = log.faults.len();
-    let mut text = if fired > 0 { "faults\n".to_owned() } else { String::new() };
-    // A long list would push the output of a command, which is its evidence, off the screen.
-    let is_cut = spec.system.commands.is_some() && !verbose;
-    let earlier = if is_cut { fired.saturating_sub(LAST_FAULTS) } else { 0 };
-    if earlier > 0 {
-        let _ = writeln!(text, "  {earlier} earlier ones; --verbose lists them");
-    }
+/// The faults that fired, under a heading.
+pub(crate) fn faults(spec: &RunSpec, log: &FaultLog) -> String {
+    fault_list(spec, &Vec::from_iter(&log.faults))
+}
+
+fn fault_list(spec: &RunSpec, faults: &[&FiredFault]) -> String {
     let names = spec.node_names();
-    text.extend(log.faults.iter().skip(earlier).map(|fired| fault(fired, &names)));
-    text
+    let heading = if faults.is_empty() { "" } else { "faults\n" };
+    heading.to_owned() + &String::from_iter(faults.iter().map(|fired| fault(fired, &names) + "\n"))
+}
+
+/// Some of the faults before a run's failure. A long list would push the output of a command off the screen.
+fn few_faults(spec: &RunSpec, run: &RunResult) -> String {
+    let all = &run.faults.faults;
+    if all.len() <= FAULTS_MAX {
+        return faults(spec, &run.faults);
+    }
+    let notable = notable_faults(run.strikes(), FAULTS_MAX);
+    let heading = if notable.is_empty() { "faults\n" } else { "" };
+    let others = counted((all.len() - notable.len()) as u64, "other");
+    format!("{heading}{}  {others}; --verbose lists them\n", fault_list(spec, &notable))
 }
 
 /// The last line of a failure's summary.
@@ -304,7 +314,7 @@ pub(crate) fn report(
         text += "what happened\n";
     }
     text += &table(2, &table_lines);
-    text += &faults(spec, &run.faults, verbose);
+    text += &if guests.is_some() && !verbose { few_faults(spec, run) } else { faults(spec, &run.faults) };
     if report.verdict == Verdict::Ok {
         text += &unreached(report.bug, out, term);
         if operations.invoked > 0 && operations.answered == 0 {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use clap::{Args, ValueHint};
 use testbed::RunSpec;
 use testbed::bundle::claim_output;
+use testbed::report::{NodeActivity, NodeStage};
 use testbed::show::{self, Filter, Logging};
 use testbed::timeline::{Keep, Timeline, What};
 use testbed::view::export;
@@ -19,13 +20,12 @@ use crate::interrupt;
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
 use crate::term::{OutputStream, Terminal};
-use crate::text::{bytes, count, percent, span};
+use crate::text::{bytes, count, one_line, percent, span};
 
 /// The default report path for `--open`.
 const DEFAULT_REPORT_PATH: &str = "runs/report.html";
 
 #[derive(Clone, Debug, Default, Args)]
-#[command(next_help_heading = "Views")]
 pub(crate) struct HtmlReportArgs {
     /// Write a self-contained HTML report
     #[arg(long, value_name = "FILE.html", value_parser = html, value_hint = ValueHint::FilePath)]
@@ -176,18 +176,20 @@ impl VisualizationArgs {
     pub(crate) fn run(
         &self,
         spec: &RunSpec,
-        context: RunContext,
+        mut context: RunContext,
         exceeded: &mut dyn FnMut() -> Option<Exceeded>,
         term: &Terminal,
     ) -> Result<(RunResult, Option<Timeline>), Unfinished> {
         let (is_traced, reached) = (context.trace.is_some(), Rc::clone(&context.reached));
+        let activities = Rc::clone(context.activities.get_or_insert_default());
         // Log lines on stderr would tear a line that is rewritten.
         let mut stderr = *term;
         stderr.watched &= self.log.is_none() || is_traced || self.page.is_wanted();
         let mut line = ProgressLine::new(&stderr);
         let exceeded = &mut || {
             if line.is_due() {
-                line.show(progress(reached.get().0, spec.until.0));
+                let start_up = start_up(&activities.borrow());
+                line.show(start_up.unwrap_or_else(|| progress(reached.get().0, spec.until.0)));
             }
             exceeded()
         };
@@ -214,6 +216,14 @@ impl VisualizationArgs {
         });
         self.log.clone().map(|filter| Logging { filter, echo })
     }
+}
+
+/// What the nodes that are not ready yet are doing, the least advanced first. A terminal cuts the line's end.
+fn start_up(activities: &[NodeActivity]) -> Option<String> {
+    let mut unready = Vec::from_iter(activities.iter().filter(|it| it.stage < NodeStage::Waiting));
+    unready.sort_by_key(|activity| activity.stage);
+    let texts = Vec::from_iter(unready.iter().map(|activity| one_line(&activity.to_string())));
+    (!texts.is_empty()).then(|| texts.join(" | "))
 }
 
 /// How far a run has come. Both times are simulated nanoseconds.

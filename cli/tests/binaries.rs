@@ -131,8 +131,10 @@ fault = [{ kind = "crash", at = "1s", restart-after = "1ms" }, { kind = "crash",
 fn undone_rename_is_not_called_a_creation_or_a_removal() {
     let Some(dir) = dir("rename", &[]) else { return };
     // The first life replaces a file without a sync of its folder. A life that finds the old file gives a wrong answer.
+    // Each life looks for both names, because a loss that nothing meets is no evidence.
     let store = r#"
 import os, sys
+has_link = os.path.exists("second")
 is_back = os.path.exists("started") and open("state").read() == "old"
 if not os.path.exists("started"):
     open("started", "w"); open("link", "w"); os.link("link", "second"); os.sync(); os.unlink("second")

@@ -134,7 +134,7 @@ fn html_report_renders_for_every_command() {
             "the page should fit a 360 px screen"
         );
     }
-    browser.follow("td a");
+    browser.follow(".finding a");
     browser.shows("#verdict", "Too little progress after the faults ended");
     browser.shows("#status", "The run ends");
 }

@@ -197,7 +197,7 @@ fn sweep_summary_and_help_text_stay_short() {
     let sweep = "sweep rows.toml --seeds 0 --set cluster.nodes=1 --max-failures 99";
     let ran = place.line(sweep).exits(1);
     assert!((ran.err.clone() + &ran.out).lines().count() <= 24, "{}{}", ran.err, ran.out);
-    assert!(ran.out.ends_with("and 25 more findings; --verbose lists all\n"), "{}", ran.out);
+    assert!(ran.out.ends_with("and 26 more findings; --verbose lists all\n"), "{}", ran.out);
     assert_eq!(place.line(&format!("{sweep} -v")).out.matches("  finding ").count(), 28);
     for line in ["run small.toml", "sweep small.toml --seeds 0"] {
         assert!(!place.line(line).out.contains("sector-torn"));

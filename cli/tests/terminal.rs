@@ -14,6 +14,10 @@ fn help_groups_the_commands_and_fits_80_columns() {
     assert!(help.lines().all(|line| line.chars().count() <= 80), "{help}");
     assert_eq!(dir.line("help").exits(0).out, help);
     assert_eq!(dir.line("").exits(2).err, help);
+    for command in ["check", "replay", "sweep"] {
+        let help = dir.line_within(80, &format!("{command} --help")).exits(0).out;
+        assert_eq!(help.lines().find(|line| line.chars().count() > 80), None);
+    }
 }
 
 #[test]

@@ -1,8 +1,10 @@
 //! `seedbed hunt`: runs the rounds of a search, and saves what it finds.
 
+mod page;
 mod share;
 mod summary;
 
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -12,7 +14,7 @@ use testbed::batch::Runner;
 use testbed::hunt::{Hunt, Trial};
 use testbed::replay::SavedRun;
 use testbed::report::{Ending, Violation};
-use testbed::scenario::Source;
+use testbed::scenario::{Scenario, Source};
 use testbed::sweep::saved::ReplayFolder;
 use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
@@ -30,6 +32,7 @@ use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 use crate::term::Terminal;
 use crate::thread_pool::{ThreadPool, threads};
+use crate::triage::{self, Lead, Search, TriageArgs, job_summary};
 use crate::values::duration;
 use crate::version::VERSION;
 use share::SharedFolder;
@@ -67,6 +70,11 @@ pub(crate) struct HuntArgs {
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
+    /// Show the evidence of every finding
+    #[arg(long, short)]
+    verbose: bool,
+    #[command(flatten)]
+    triage: TriageArgs,
 }
 
 type NumberedTrial = (u64, Trial);
@@ -75,6 +83,8 @@ type NumberedTrial = (u64, Trial);
 #[derive(Default)]
 struct HuntResults {
     runs: u64,
+    /// The runs of each scenario, by its name.
+    runs_of: BTreeMap<String, u64>,
     found: Vec<HuntFinding>,
     /// How many runs had no verdict, and why the first had none.
     inconclusive: Option<(u64, String)>,
@@ -100,10 +110,16 @@ struct HuntFinding {
     violation: Violation,
     /// The number of its run, from 1.
     run: u64,
-    seed: Seed,
-    branches: usize,
-    has_commands: bool,
+    spec: RunSpec,
+    /// The runs with this signature.
+    failures: u64,
     kept: SavedReplays,
+}
+
+impl HuntFinding {
+    fn is_of(&self, hunt: &Hunt<'_>, violation: &Violation) -> bool {
+        self.violation.signature == violation.signature && self.scenario == hunt.scenario().name()
+    }
 }
 
 /// Runs the rounds of a hunt within the time and run limits.
@@ -127,6 +143,7 @@ pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
     let (scenarios, changes) = (args.scenarios.clone(), args.changes.clone());
     let work = RunSelectionArgs { scenarios, changes, ..RunSelectionArgs::default() }.load()?;
     let folder = ReplayFolder::open(&args.out, VERSION)?;
+    args.triage.prepare()?;
     let time = args.time.or(args.runs.is_none().then_some(Duration::from_secs(60)));
     let pool = ThreadPool::of(args.jobs);
     let limits = Limits::new(args.limits, threads(args.jobs))?;
@@ -150,7 +167,20 @@ pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
     let ended = driver.search(&mut hunts, &mut results, &folder);
     let took = driver.watch.elapsed();
     drop(driver);
-    let exit = summary::show(args, &hunts, &results, (*ended.as_ref().unwrap_or(&End::Refused), took), term);
+    let search = Search {
+        scenarios: &work.scenarios,
+        bug: args.changes.bug,
+        out: &args.out,
+        args: &args.triage,
+        jobs: args.jobs,
+        limits: Some(limits),
+    };
+    let triage = search.triage(results.leads(&work.scenarios), term);
+    let end = (*ended.as_ref().unwrap_or(&End::Refused), took);
+    let exit = summary::show(args, &hunts, (&results, &triage), end, term);
+    let overview = page::overview(args, &hunts, &results, exit, took);
+    job_summary::write(&triage, &format!("{}: {}", overview.title, overview.verdict), term);
+    args.triage.page.write(term, || triage::page::chapters(&triage, overview))?;
     ended.map(|_| exit)
 }
 
@@ -234,6 +264,27 @@ fn run_trials(
 }
 
 impl HuntResults {
+    fn leads<'a>(&self, scenarios: &'a [Scenario]) -> Vec<Lead<'a>> {
+        let lead = |HuntFinding { scenario, violation, spec, failures, kept, .. }: &HuntFinding| Lead {
+            scenario: scenarios.iter().find(|it| it.name() == *scenario).expect("a finding has a scenario"),
+            signature: violation.signature.clone(),
+            short_signature: violation.short_signature().to_owned(),
+            violation: Some(violation.clone()),
+            summary: summary::explanation(violation),
+            spec: spec.clone(),
+            further_specs: Vec::new(),
+            failures: *failures,
+            runs: self.runs_of[scenario],
+            seeds: Vec::new(),
+            // A hunt chooses its faults by their results, so their shares prove nothing.
+            likelier: Vec::new(),
+            replay: kept.first().cloned(),
+            save_error: kept.lost.as_ref().map(|lost| lost.error.clone()),
+            command: None,
+        };
+        self.found.iter().map(lead).collect()
+    }
+
     fn end(&self, args: &HuntArgs) -> Option<End> {
         let is_full =
             self.found.len() + self.shifts.len() >= args.max_failures as usize || self.difference.is_some();
@@ -247,9 +298,7 @@ impl HuntResults {
     /// A trial's violation, unless it is known, or the scenario already has one with the same signature.
     fn new_violation(&self, hunt: &Hunt<'_>, trial: &Trial) -> Option<Violation> {
         let Ending::Violation(violation) = trial.ending() else { return None };
-        let is_same = |it: &HuntFinding| {
-            it.violation.signature == violation.signature && it.scenario == hunt.scenario().name()
-        };
+        let is_same = |it: &HuntFinding| it.is_of(hunt, &violation);
         (trial.known_finding.is_none() && !self.found.iter().any(is_same)).then_some(violation)
     }
 
@@ -261,6 +310,7 @@ impl HuntResults {
         folder: &ReplayFolder,
     ) -> Result<(), Problem> {
         self.runs += 1;
+        *self.runs_of.entry(hunt.scenario().name()).or_default() += 1;
         self.met_bug |= trial.met_bug;
         if let Verdict::Inconclusive { what } = &trial.verdict {
             self.inconclusive.get_or_insert_with(|| (0, what.clone())).0 += 1;
@@ -284,6 +334,11 @@ impl HuntResults {
         folder: &ReplayFolder,
     ) -> Result<(), Problem> {
         let violation = self.new_violation(hunt, trial);
+        if let (Ending::Violation(again), None) = (trial.ending(), &trial.known_finding)
+            && let Some(earlier) = self.found.iter_mut().find(|it| it.is_of(hunt, &again))
+        {
+            earlier.failures += 1;
+        }
         // A trial is one run of the hunt. Check determinism by repeating it and comparing digests. Repeat only trials
         // that found a new failure, and the first trial if it passed.
         if violation.is_none() && (number > 0 || trial.ending() != Ending::Passed) {
@@ -298,20 +353,11 @@ impl HuntResults {
             // To save time, a trial does not trace the keys or the message behind its violation. The repeat does.
             let explained = repeat.violation.filter(|it| it.signature == violation.signature);
             let violation = explained.unwrap_or(violation);
-            let (scenario, seed, branches) = (spec.scenario.clone(), spec.seed, spec.branches().count());
-            let has_commands = spec.system.commands.is_some();
             let record = |spec| Some(replay(hunt.scenario().source().clone(), spec, trial));
             // Ignore a save error: the unsaved replay stays in `kept`, and the summary prints it.
-            let _ = folder.keep_recorded(&mut kept, trial.digest, || spec, record);
-            self.found.push(HuntFinding {
-                scenario,
-                violation,
-                run: self.runs,
-                seed,
-                branches,
-                has_commands,
-                kept,
-            });
+            let _ = folder.keep_recorded(&mut kept, trial.digest, || spec.clone(), record);
+            let scenario = hunt.scenario().name();
+            self.found.push(HuntFinding { scenario, violation, run: self.runs, spec, failures: 1, kept });
         }
         Ok(())
     }

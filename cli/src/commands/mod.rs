@@ -50,7 +50,17 @@ use crate::version::VERSION;
 
 /// The command that runs one seed again.
 pub(crate) fn reproduce(scenario: &Source, changes: &ScenarioChanges, seed: Seed) -> String {
-    let mut words = vec![myself(), "run".to_owned(), scenario.file.clone()];
+    command_of_seed("run", scenario, changes, seed)
+}
+
+/// The command line of `command` for one seed of a scenario.
+pub(crate) fn command_of_seed(
+    command: &str,
+    scenario: &Source,
+    changes: &ScenarioChanges,
+    seed: Seed,
+) -> String {
+    let mut words = vec![myself(), command.to_owned(), scenario.file.clone()];
     words.extend(scenario.row.iter().flat_map(|row| ["--row".to_owned(), row.clone()]));
     words.extend(["--seed".to_owned(), seed.to_string()]);
     words.extend(changed(changes));
@@ -59,7 +69,12 @@ pub(crate) fn reproduce(scenario: &Source, changes: &ScenarioChanges, seed: Seed
 
 /// The command that runs a replay.
 pub(crate) fn replay_line(file: &Path, has_commands: bool) -> String {
-    let mut words = vec![myself(), "replay".to_owned(), file.display().to_string()];
+    command_of_replay("replay", file, has_commands)
+}
+
+/// The command line of `command` for a replay.
+pub(crate) fn command_of_replay(command: &str, file: &Path, has_commands: bool) -> String {
+    let mut words = vec![myself(), command.to_owned(), file.display().to_string()];
     words.extend(has_commands.then(|| "--allow-commands".to_owned()));
     command_line(&words)
 }

@@ -22,7 +22,7 @@ use crate::text::{counted, one_line};
 use crate::thread_pool::ThreadPool;
 
 /// So many runs miss a failure that shows in a tenth of them with a chance of 1.5 %.
-const RUNS: u64 = 40;
+pub(crate) const RUNS: u64 = 40;
 
 #[derive(Debug, Args)]
 pub(crate) struct NearbyArgs {
@@ -46,7 +46,7 @@ impl NearbyArgs {
 }
 
 /// An effort that only runs bound.
-pub(super) fn effort_of(runs: u64) -> Effort {
+pub(crate) fn effort_of(runs: u64) -> Effort {
     Effort { runs, events: u64::MAX }
 }
 
@@ -99,12 +99,11 @@ impl NearbyCheck {
                 describe(misses)
             ),
         };
-        text += &format!("verdict     {}\n", show::verdict(&self.verdict(), out, term));
         text += &show::evidence(&self.ending);
         if found.is_some() {
             text += "note        to save that run, use --refresh instead of --expect pass\n";
         }
-        text
+        text + &format!("verdict     {}\n", show::verdict(&self.verdict(), out, term))
     }
 
     pub(super) fn json(&self) -> Value {

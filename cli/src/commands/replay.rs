@@ -19,8 +19,9 @@ use testbed::view::page::Chapter;
 use testbed::{Digest, Report, RunContext, RunResult};
 
 use super::nearby::NearbyCheck;
-use super::{refresh, replay_line, reproduce, retrace, stop_early};
+use super::{command_of_replay, refresh, replay_line, reproduce, retrace, stop_early};
 use crate::args::{ExpectedResult, ReplayArgs};
+use crate::cause::CauseText;
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::guests;
@@ -115,16 +116,23 @@ fn replay_run(
         text += &show::evidence(&run.ending);
         text += &format!("when saved  {}\n", show::verdict(&replay.verdict, out, term));
         nearby = NearbyCheck::run(&args.nearby, (file, replay), &run, term);
-        text.extend(nearby.as_ref().map(|nearby| nearby.text(out, term)));
+        text += &match &nearby {
+            Some(nearby) => nearby.text(out, term),
+            None => format!("verdict     {}\n", show::verdict(&report.verdict, out, term)),
+        };
         nearby.as_ref().map_or(Exit::of(&run.ending), NearbyCheck::exit)
     } else if same {
         text += &format!("reproduced  {}\n", show::verdict(&report.verdict, out, term));
         text += &show::evidence(&run.ending);
         // The evidence of a user's own test does not say what happened before.
         if replay.spec.has_start_up() {
-            text += &show::faults(&replay.spec, &run.faults, true);
+            text += &show::faults(&replay.spec, &run.faults);
         }
         text += &format!("digest      {}\n", report.digest);
+        if is_unshrunk(&run) {
+            text +=
+                &CauseText::untried().labelled(0, Some(&command_of_replay("shrink", file, true)), out, term);
+        }
         Exit::of(&run.ending)
     } else {
         text += &format!("{}\n", term.paint(out, Style::Red, "diverged"));
@@ -161,6 +169,9 @@ fn replay_run(
         "bug": replay.spec.bugs,
     });
     let mut document = json!({ "file": file, "reproduced": same, "report": report, "saved": saved });
+    if let Some(violation) = run.ending.violation() {
+        document["full_signature"] = json!(violation.signature);
+    }
     if replay.fingerprints.is_some() {
         document["differences"] = differences.into();
     }
@@ -173,6 +184,12 @@ fn replay_run(
     Ok((exit, document))
 }
 
+/// Whether a failure of Linux programs has so many faults that a reader cannot tell which of them matter.
+fn is_unshrunk(run: &RunResult) -> bool {
+    const FAULTS_MAX: usize = 4;
+    run.guests.is_some() && run.ending.violation().is_some() && run.strikes().count() > FAULTS_MAX
+}
+
 /// The chapter for a replay whose rerun produced `report`.
 pub(super) fn chapter(file: &Path, replay: &SavedRun, run: &RunResult) -> Chapter {
     let mut chapter = testbed::show::result_chapter(
@@ -181,6 +198,9 @@ pub(super) fn chapter(file: &Path, replay: &SavedRun, run: &RunResult) -> Chapte
         replay_line(file, replay.spec.system.commands.is_some()),
     );
     chapter.title = file.display().to_string();
+    if is_unshrunk(run) {
+        chapter.cause = vec![format!("unknown; find it with: {}", command_of_replay("shrink", file, true))];
+    }
     if run.report.digest != replay.digest {
         chapter
             .facts

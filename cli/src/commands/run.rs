@@ -1,22 +1,27 @@
 //! `seedbed run`: one scenario, one seed.
 
 use std::iter;
+use std::rc::Rc;
 
 use serde_json::json;
+use testbed::batch::{InTurn, Runner};
+use testbed::cause::try_without_faults;
 use testbed::checker::formats::{edn, jsonl};
 use testbed::report::{Ending, Finding, Violation};
 use testbed::scenario::KnownFinding;
 use testbed::show::result_chapter;
 use testbed::view::page::{Chapter, Tone};
-use testbed::{RunContext, RunSpec, Seed};
+use testbed::{RunContext, RunResult, RunSpec, Seed};
 
-use super::{reject_unreachable_bug, reproduce};
+use super::{command_of_seed, reject_unreachable_bug, reproduce};
 use crate::args::RunArgs;
+use crate::cause::CauseText;
 use crate::exit::Exit;
 use crate::guests;
 use crate::limits::Limits;
 use crate::lines::LineWriter;
 use crate::problem::Problem;
+use crate::progress_line::ProgressLine;
 use crate::properties;
 use crate::scenarios;
 use crate::show;
@@ -41,9 +46,11 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
 
     let watch = Stopwatch::start();
     let again = reproduce(scenario.source(), &args.changes, spec.seed);
+    let activities = Rc::default();
     let ran = LineWriter::tracing(args.trace.as_deref(), |trace| {
         let mut context = RunContext::tracing(trace);
         context.keep_history = history.is_some();
+        context.activities = Some(Rc::clone(&activities));
         let (run, timeline) = args.view.run(&spec, context, &mut limits.watch(), term)?;
         run.finished().map(|run| (run, timeline))
     })?;
@@ -56,9 +63,15 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
                 term.json(&document);
             }
             let out = Terminal::people(args.json);
-            term.write_summary(out, &format!("{}: {why}\n", term.paint(out, Style::Yellow, "not finished")));
+            let activities = Vec::from_iter(activities.borrow().iter().map(ToString::to_string));
+            let lines = String::from_iter(activities.iter().map(|line| format!("  {}\n", one_line(line))));
+            term.write_summary(
+                out,
+                &format!("{}: {why}\n{lines}", term.paint(out, Style::Yellow, "not finished")),
+            );
             // Overwrite any earlier HTML report, so that the user does not mistake it for this run's report.
-            let unfinished = Chapter::new(&spec.scenario, Tone::Open, format!("Not finished: {why}"));
+            let mut unfinished = Chapter::new(&spec.scenario, Tone::Open, format!("Not finished: {why}"));
+            unfinished.evidence = activities;
             args.view.page.write(term, || vec![unfinished.pack(None, 1)])?;
             return Ok(Exit::Inconclusive);
         }
@@ -78,6 +91,9 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
     if args.json {
         let mut document = json!({ "report": &report, "plan": released_plan(&spec), "reproduce": &again });
         document["known_finding"] = json!(known.map(|finding| &finding.name));
+        if let Some(violation) = run.ending.violation() {
+            document["full_signature"] = json!(violation.signature);
+        }
         if let Ending::BadInput(why) = &run.ending {
             document["bad_input"] = json!(why);
         }
@@ -109,16 +125,40 @@ pub(crate) fn run(args: &RunArgs, term: &Terminal) -> Result<Exit, Problem> {
         );
         text += &show::violation(violation);
     }
+    let cause = cause(&spec, &run, limits, term);
+    let shrink = command_of_seed("shrink", scenario.source(), &args.changes, spec.seed);
+    text.extend(cause.as_ref().map(|cause| cause.labelled(0, Some(&shrink), out, term)));
     if run.ending != Ending::Passed {
         text += &show::reproduce_line(&again, out, term);
     }
     term.write_summary(out, &text);
     if let Some(timeline) = timeline {
-        views.add(&result_chapter(&spec, &run, again), timeline)?;
+        let mut chapter = result_chapter(&spec, &run, again);
+        if let Some(CauseText { lines, is_open }) = cause {
+            chapter.cause = lines;
+            chapter.cause.extend(is_open.then(|| format!("find it with: {shrink}")));
+        }
+        views.add(&chapter, timeline)?;
     }
     views.finish()?;
     Problem::check_input(format_args!("seed {}", spec.seed), &run.ending)?;
     Ok(Exit::of(&run.ending))
+}
+
+/// What one more run says about a failure of Linux programs. The steps of a built-in system explain its failures.
+fn cause(spec: &RunSpec, run: &RunResult, limits: Limits, term: &Terminal) -> Option<CauseText> {
+    let violation = run.ending.violation()?;
+    run.guests.as_ref()?;
+    let strikes = Vec::from_iter(run.strikes());
+    if strikes.is_empty() {
+        return Some(CauseText::before_faults());
+    }
+    let line = ProgressLine::new(term);
+    line.begin("trying the run without faults");
+    let runner = Runner::new(&InTurn).with_limits(move || limits.watch());
+    let without_faults = try_without_faults(runner.limits(), spec, &violation.signature);
+    let only = if let [only] = strikes[..] { Some(only.name.as_str()) } else { None };
+    Some(CauseText::of_experiment(without_faults, only))
 }
 
 /// The violations that follow if the run goes on after each failed assertion.

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use serde_json::json;
 use testbed::bundle::Bundle;
+use testbed::cause::Diagnosis;
 use testbed::scenario::{KnownFinding, Scenario, Source};
 use testbed::show::result_chapter;
 use testbed::shrink::{DoesNotFail, ShrunkRun, Size};
@@ -15,6 +16,7 @@ use testbed::{RunContext, RunSpec, Seed};
 
 use super::{pack, reject_unreachable_bug, replay_line};
 use crate::args::ShrinkArgs;
+use crate::cause::CauseText;
 use crate::exit::Exit;
 use crate::file_kind::FileKind;
 use crate::guests::{self, ReplayInputs};
@@ -30,10 +32,12 @@ use crate::text::{as_called, counted, span};
 pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
     let (source, spec) = load(args)?;
     let mut views = args.view.prepare(&args.target, 1, term)?;
-    let show_run = |spec: &RunSpec, again: String| {
+    let show_run = |spec: &RunSpec, cause: CauseText, again: String| {
         if args.view.is_wanted() {
             let (run, timeline) = args.view.record(spec, term);
-            views.add(&result_chapter(spec, &run, again), timeline)?;
+            let mut chapter = result_chapter(spec, &run, again);
+            chapter.cause = cause.lines;
+            views.add(&chapter, timeline)?;
         }
         views.finish()
     };
@@ -50,7 +54,7 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
         Some(Err(ending)) => {
             let passes = DoesNotFail { verdict: ending.clone().into() };
             term.write(out, &format!("nothing to shrink: {passes}\n"));
-            show_run(&spec, as_called())?;
+            show_run(&spec, CauseText::default(), as_called())?;
             Problem::check_input(format_args!("seed {}", spec.seed), &ending)?;
             return Ok(Exit::of(&ending));
         }
@@ -64,12 +68,15 @@ pub(crate) fn run(args: &ShrinkArgs, term: &Terminal) -> Result<Exit, Problem> {
         });
         term.json(&document);
     }
-    term.write_summary(out, &text(&shrunk, &path, watch.elapsed(), out, term));
+    let took = watch.elapsed();
+    let diagnosis = search::confirm(args, &source, &shrunk, term);
+    term.write_summary(out, &text(&shrunk, diagnosis.as_ref(), &path, took, out, term));
     // A report needs another run.
     if interrupt::is_requested() {
         return Ok(Exit::Interrupted);
     }
-    show_run(&shrunk.spec, replay_line(&path, shrunk.spec.system.commands.is_some()))?;
+    let cause = diagnosis.as_ref().map(CauseText::of_diagnosis).unwrap_or_default();
+    show_run(&shrunk.spec, cause, replay_line(&path, shrunk.spec.system.commands.is_some()))?;
     Ok(Exit::Violation)
 }
 
@@ -130,7 +137,14 @@ fn size(size: &Size) -> String {
     parts.join(", ")
 }
 
-fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term: &Terminal) -> String {
+fn text(
+    shrunk: &ShrunkRun,
+    diagnosis: Option<&Diagnosis>,
+    path: &Path,
+    took: Duration,
+    out: OutputStream,
+    term: &Terminal,
+) -> String {
     let mut text = format!("before      {}\n", size(&shrunk.before));
     text += &format!("after       {}\n", size(&shrunk.after));
     text += &format!("effort      {} in {}\n", counted(shrunk.runs, "run"), span(took));
@@ -139,7 +153,8 @@ fn text(shrunk: &ShrunkRun, path: &Path, took: Duration, out: OutputStream, term
     }
     text += &format!("verdict     {}\n", show::verdict(&shrunk.report.verdict, out, term));
     text += &show::violation(&shrunk.violation);
-    text += &show::faults(&shrunk.spec, &shrunk.faults, true);
+    text += &show::faults(&shrunk.spec, &shrunk.faults);
+    text.extend(diagnosis.map(|diagnosis| CauseText::after_list(diagnosis).labelled(0, None, out, term)));
     let again = replay_line(path, shrunk.spec.system.commands.is_some());
     text + &show::reproduce_line(&again, out, term)
 }

@@ -24,20 +24,24 @@ mod summary;
 mod work;
 pub(super) mod workers;
 
+use std::path::Path;
 use std::time::Duration;
 
 use testbed::sweep::saved::{ReplayFolder, SweepStore};
 use testbed::sweep::{End, Sweep};
 use testbed::units::format_duration;
 
+use crate::args::LimitArgs;
 use crate::exit::Exit;
 use crate::interrupt;
+use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::scenarios;
 use crate::stopwatch::Stopwatch;
 use crate::term::Terminal;
 use crate::text::command_line;
 use crate::thread_pool::threads;
+use crate::triage::{self, Search, job_summary};
 use crate::version::VERSION;
 use args::{MAX_FAILURES, OutputArgs, SweepArgs, flag, option};
 use progress::{ProgressReporter, RunCounts};
@@ -96,7 +100,7 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
         // The runs that have begun still count, and must not take the proof of a shift away.
         let shifts = sweep.scenarios.iter().flat_map(|totals| totals.shifts());
         let shifts = shifts.filter(|shift| shift.survives(threads(args.jobs) as u64)).count();
-        let is_enough = sweep.findings().count() + shifts >= max_failures as usize;
+        let is_enough = finding::count(&sweep) + shifts >= max_failures as usize;
         Ok(is_enough.then_some(End::Failures).or(is_late.then_some(End::Time)))
     });
     drop(progress);
@@ -109,7 +113,7 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
     let go_on = go_on(&args, &sweep, took);
     let report = SweepReport { sweep, took, go_on };
     scenarios::warn_of_changed_files(&work.scenarios);
-    let exit = show(&report, &args.output, term)?;
+    let exit = show(&report, &args.output, (args.out(), args.jobs), term)?;
     if args.pack {
         bundles::write(&report.sweep, Terminal::people(args.output.json.is_some()), term);
     }
@@ -119,18 +123,40 @@ pub(crate) fn run(mut args: SweepArgs, term: &Terminal) -> Result<Exit, Problem>
 /// Checks the output files before the work starts.
 pub(super) fn prepare(output: &OutputArgs) -> Result<(), Problem> {
     output.junit.as_deref().map_or(Ok(()), junit::begin)?;
-    output.page.prepare()
+    output.triage.prepare()
 }
 
-/// Writes every output of a sweep that has ended.
-pub(super) fn show(report: &SweepReport<'_>, output: &OutputArgs, term: &Terminal) -> Result<Exit, Problem> {
+/// Examines the findings of a sweep that has ended, and writes every output. `replays` is its folder of replays.
+pub(super) fn show(
+    report: &SweepReport<'_>,
+    output: &OutputArgs,
+    (replays, jobs): (&Path, Option<u16>),
+    term: &Terminal,
+) -> Result<Exit, Problem> {
+    // The experiments may take minutes, and CI may end the job meanwhile.
+    let junit = output.junit.as_deref().map_or(Ok(()), |path| junit::write(report, path));
+    let work = report.sweep.work;
+    let limits = Limits::new(LimitArgs { timeout: work.timeout, memory: work.memory }, threads(jobs))?;
+    let limits = work.isolation.is_empty().then_some(limits);
+    let search = Search {
+        scenarios: &work.scenarios,
+        bug: work.bug,
+        out: replays,
+        args: &output.triage,
+        jobs,
+        limits,
+    };
+    let triage = search.triage(finding::leads(&report.sweep), term);
+
     let out = Terminal::people(output.json.is_some());
-    json::end(report, output.json, term);
+    json::end(report, &triage, output.json, term);
     term.annotate(out, &annotations::of(&report.sweep));
     term.write(out, &term.folder(out).text(&coverage::text(report.sweep.work, output.verbose), 4));
-    term.write(out, &summary::text(report, output.verbose, out, term));
-    output.junit.as_deref().map_or(Ok(()), |path| junit::write(report, path))?;
-    output.page.write(term, || page::chapters(report))?;
+    term.write(out, &summary::text(report, &triage, output.verbose, out, term));
+    let verdicts = summary::verdicts(&report.sweep, &report.sweep.scenarios);
+    job_summary::write(&triage, &format!("Sweep of {}: {verdicts}", summary::title(&report.sweep)), term);
+    junit?;
+    output.triage.page.write(term, || triage::page::chapters(&triage, page::overview(report)))?;
     // The summary has a note for each scenario. A script that sees the exit code 2 looks for an error on stderr.
     let mut scenarios = report.sweep.scenarios.iter();
     if let Some((scenario, bad)) = scenarios.find_map(|it| Some((it.scenario, it.bad_input.as_ref()?))) {
@@ -147,7 +173,7 @@ fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> 
         Duration::ZERO => time,
         left => Duration::from_secs(left.as_secs() + 1).min(time),
     });
-    let (found, most) = (sweep.findings().count() as u32, args.max_failures.unwrap_or(MAX_FAILURES));
+    let (found, most) = (finding::count(sweep) as u32, args.max_failures.unwrap_or(MAX_FAILURES));
     let left = if found < most { most - found } else { most };
     // With `--resume`, the next sweep reloads this sweep's results. It skips the finished seeds itself, so pass all
     // seeds. It counts the reloaded findings towards `--max-failures`, so add their number to the limit. Without

@@ -3,9 +3,11 @@
 mod assertions;
 mod bad_input;
 mod basis;
+mod causes;
 mod commands;
 mod examples;
 mod faults;
+mod findings;
 mod host_files;
 mod linux;
 mod quotes;

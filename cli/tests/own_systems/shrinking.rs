@@ -22,16 +22,17 @@ fn one_late_fault_among_many_is_found_and_moved_to_the_start() {
 
 #[test]
 fn a_fault_that_harms_only_late_gives_way_to_one_that_harms_early() {
-    // A kill harms `a` within its first second, and `b` after its fourth.
-    let keys = r#"service.a.command = "sh -c 'mkdir lock && sleep 1 && rmdir lock && sleep 1000'"
-        service.b.command = "sh -c 'test ! -e lock && sleep 4 && mkdir lock && sleep 1000'"
+    // A kill harms the first replica within its first second, and the second after its fourth.
+    let keys = r#"service.a = { replicas = 2, command = "sh {id}.sh" }
+        cluster.files."1.sh" = "mkdir lock 2>&- && sleep 1 && rmdir lock && sleep 1000"
+        cluster.files."2.sh" = "test ! -e lock && sleep 4 && mkdir lock && sleep 1000"
         cluster.files.read = '''{"type": "invoke", "f": "read"}
             {"type": "ok", "value": 0}
         '''
         test = { run = "sh -c 'while grep type read; do sleep 0.5; done'", history = "counter" }
         fault = [
             { kind = 'kill', target = 'a-1', at = '2s', restart-after = '100ms' },
-            { kind = 'kill', target = 'b-1', at = '6s', restart-after = '100ms' },
+            { kind = 'kill', target = 'a-2', at = '6s', restart-after = '100ms' },
         ]"#;
     let Some(dir) = scenario("shrink-replaced", keys) else { return };
     let shrunk = dir.line("shrink s.toml --set budget.time=8s --json").exits(1).json();

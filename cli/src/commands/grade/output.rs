@@ -4,7 +4,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 use testbed::Verdict;
-use testbed::report::{Ending, Explanation};
+use testbed::report::{Ending, Explanation, Fact, Violation};
 
 use super::GradeArgs;
 use super::attempt::{TestFailure, TestOutcome, TestResult};
@@ -75,14 +75,7 @@ impl TestFailure {
 
     fn text(&self, test: &LabTest) -> String {
         let mut lines = vec![wrapped(&format!("  {:<8}", format!("seed {} ", self.seed)), &self.message())];
-        let explanation = self.explanation();
-        let mut evidence = Vec::from_iter(explanation.evidence.iter().map(String::as_str));
-        evidence.retain(|line| !line.trim().is_empty());
-        // Rust and Go name an error in its first lines, and Python in its last.
-        if evidence.len() > FIRST_LINES + LAST_LINES {
-            evidence.splice(FIRST_LINES..evidence.len() - LAST_LINES, ["(the report has more)"]);
-        }
-        for line in evidence {
+        for line in self.ending.violation().map(short_evidence).unwrap_or_default() {
             let words = line.trim_start_matches(' ');
             lines.push(wrapped(&" ".repeat(10 + line.len() - words.len()), &one_line(words)));
         }
@@ -91,6 +84,21 @@ impl TestFailure {
         lines.push(format!("  steps   {}\n", self.command()));
         lines.join("\n")
     }
+}
+
+/// The two ends of a violation's evidence. A trace of a fault stays whole, because half of one says nothing.
+fn short_evidence(violation: &Violation) -> Vec<String> {
+    let mut account = violation.account();
+    account.facts.sort_by_key(Fact::is_trace_of_fault);
+    let mut evidence = account.for_people().evidence;
+    let traced: usize = violation.traces_of_faults().map(|fact| fact.lines().len()).sum();
+    let traces = evidence.split_off(evidence.len() - traced);
+    evidence.retain(|line| !line.trim().is_empty());
+    // Rust and Go name an error in its first lines, and Python in its last.
+    if evidence.len() > FIRST_LINES + LAST_LINES {
+        evidence.splice(FIRST_LINES..evidence.len() - LAST_LINES, ["(the report has more)".to_owned()]);
+    }
+    [evidence, traces].concat()
 }
 
 pub(super) fn print_line(TestResult { test, outcome }: &TestResult, is_json: bool, term: &Terminal) {

@@ -10,7 +10,6 @@ use testbed::sweep::{self, End};
 
 use super::{BadTrial, HuntArgs, HuntFinding, HuntResults};
 use crate::basis;
-use crate::commands::replay_line;
 use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -18,6 +17,8 @@ use crate::properties;
 use crate::show::bug_not_reached;
 use crate::term::{Style, Terminal};
 use crate::text::{count, counted, one_line, span};
+use crate::triage::text::FindingsText;
+use crate::triage::{self, Lead, Triage};
 use crate::wrap::wrapped;
 
 /// How many lines of evidence a finding shows.
@@ -26,7 +27,7 @@ const EVIDENCE_MAX: usize = 20;
 pub(super) fn show(
     args: &HuntArgs,
     hunts: &[Hunt<'_>],
-    results: &HuntResults,
+    (results, triage): (&HuntResults, &Triage<'_>),
     (end, took): (End, Duration),
     term: &Terminal,
 ) -> Exit {
@@ -34,7 +35,7 @@ pub(super) fn show(
     let digest = Digest(hunts.iter().fold(0, |sum, hunt| hunt.digest().0.wrapping_add(sum)));
     let unmet = args.changes.bug.filter(|_| !results.met_bug);
     if args.json {
-        term.json(&json!({
+        let mut document = json!({
             "seed": args.seed, "bug": args.changes.bug, "runs": results.runs, "states": states, "digest": digest,
             "end": end, "seconds": took.as_secs_f64(), "findings": Vec::from_iter(results.found.iter().map(document)),
             "unusual": Vec::from_iter(results.shifts.iter().map(|(_, shift)| shift)),
@@ -44,17 +45,17 @@ pub(super) fn show(
             "properties": Vec::from_iter(hunts.iter().filter_map(properties_document)),
             "basis": Vec::from_iter(hunts.iter().filter_map(basis_document)),
             "deterministic": results.difference.is_none(),
-        }));
+        });
+        triage::json::add(triage, &mut document);
+        term.json(&document);
     }
     let out = Terminal::people(args.json);
-    let title =
-        if let [hunt] = hunts { hunt.scenario().name() } else { counted(hunts.len() as u64, "scenario") };
     let findings = results.found.len() + results.shifts.len();
     let style = if findings == 0 { Style::Green } else { Style::Red };
     let mut lines = vec![
         format!(
             "{}: {} in {}",
-            term.paint(out, Style::Bold, one_line(&title)),
+            term.paint(out, Style::Bold, one_line(&title(hunts))),
             counted(results.runs, "run"),
             span(took)
         ),
@@ -98,19 +99,16 @@ pub(super) fn show(
         lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
         lines.push(wrapped("    ", &shift.to_string()));
     }
-    for HuntFinding { scenario, violation, run, kept, has_commands, .. } in &results.found {
-        let of = of(scenario);
-        let what = one_line(&format!("{}{of} in run {}", violation.signature, count(*run)));
-        lines.push(format!("  {} {what}", term.paint(out, Style::Red, "finding")));
-        lines.extend(explanation(violation));
-        lines.extend(kept.first().map(|path| format!("    replay: {}", replay_line(path, *has_commands))));
-        lines.extend(kept.lost.iter().map(|lost| {
-            format!(
-                "    not saved: {}\nsave the next line as a file for `seedbed replay`:\n{}",
-                lost.error,
-                json!(lost.replay)
-            )
-        }));
+    let frequency = &|lead: &Lead<'_>| {
+        let is_its = |it: &&HuntFinding| {
+            it.violation.signature == lead.signature && it.scenario == lead.scenario.name()
+        };
+        format!(" in run {}", count(results.found.iter().find(is_its).map_or(0, |finding| finding.run)))
+    };
+    let text = FindingsText { triage, verbose: args.verbose, frequency, out, term }.text();
+    lines.extend(text.lines().map(str::to_owned));
+    for lost in results.found.iter().filter_map(|finding| finding.kept.lost.as_ref()) {
+        lines.push(format!("save the next line as a file for `seedbed replay`:\n{}", json!(lost.replay)));
     }
     if matches!(end, End::Time | End::Interrupted) {
         let why = if end == End::Time { "the time is up" } else { "interrupted" };
@@ -135,7 +133,7 @@ pub(super) fn show(
 }
 
 /// The labels and the texts of the gaps in a hunt's passing runs. Only one without findings can be inconclusive.
-fn gaps(hunt: &Hunt<'_>, may_doubt: bool) -> Vec<(&'static str, String)> {
+pub(super) fn gaps(hunt: &Hunt<'_>, may_doubt: bool) -> Vec<(&'static str, String)> {
     let basis = hunt.basis();
     let doubt = basis.doubt().filter(|_| may_doubt);
     let mut gaps = basis.gaps();
@@ -151,17 +149,21 @@ fn basis_document(hunt: &Hunt<'_>) -> Option<Value> {
 }
 
 /// The message of a violation, and the first lines of its evidence.
-fn explanation(violation: &Violation) -> Vec<String> {
+pub(super) fn explanation(violation: &Violation) -> Explanation {
     // A sweep shows all output of a stopped command, and so does a hunt.
     let lines_max = sweep::summary(violation).evidence.len().max(EVIDENCE_MAX);
-    let Explanation { message, evidence, .. } = violation.account().summary(lines_max);
-    let mut lines =
-        Vec::from_iter([&message].into_iter().chain(&evidence).map(|it| wrapped("    ", &one_line(it))));
-    let more = violation.account().for_people().evidence.len() - evidence.len();
+    let mut explanation = violation.account().summary(lines_max);
+    let more = violation.account().for_people().evidence.len() - explanation.evidence.len();
     if more > 0 {
-        lines.push(format!("    … and {} more; --json has all of them", counted(more as u64, "line")));
+        explanation
+            .evidence
+            .push(format!("… and {} more; --json has all of them", counted(more as u64, "line")));
     }
-    lines
+    explanation
+}
+
+pub(super) fn title(hunts: &[Hunt<'_>]) -> String {
+    if let [hunt] = hunts { hunt.scenario().name() } else { counted(hunts.len() as u64, "scenario") }
 }
 
 fn properties_document(hunt: &Hunt<'_>) -> Option<Value> {
@@ -176,9 +178,10 @@ fn known_documents(hunt: &Hunt<'_>) -> Vec<Value> {
         .collect()
 }
 
-fn document(HuntFinding { scenario, violation, run, seed, branches, kept, .. }: &HuntFinding) -> Value {
+fn document(HuntFinding { scenario, violation, run, spec, kept, .. }: &HuntFinding) -> Value {
     json!({
-        "scenario": scenario, "finding": Finding::from(violation.clone()), "run": run, "seed": seed, "branches": branches,
+        "scenario": scenario, "finding": Finding::from(violation.clone()), "run": run, "seed": spec.seed,
+        "branches": spec.branches().count(), "full_signature": violation.signature,
         "replay": kept.first().map(|path| path.to_string_lossy()), "not_saved": kept.lost,
     })
 }

@@ -92,7 +92,9 @@ fn sweep_seeds(
 ) -> Result<Exit, Problem> {
     let mut all = SweepArgs { out: Some(store.folder.clone()), ..SweepArgs::default() };
     (all.work.scenarios, all.work.seeds, all.work.changes) = (vec![store.scenario()], Some(seeds), changes);
-    (all.work.limits, all.work.no_config, all.output.page) = (args.limits, true, args.page);
+    all.work.limits = args.limits;
+    all.work.no_config = true;
+    all.output.triage.page = args.page;
     // Maelstrom has the code 2 for a test that cannot be judged. Its code for bad input is about arguments.
     sweep::run(all, term).map(|exit| if exit == Exit::BadInput { Exit::Inconclusive } else { exit })
 }

@@ -49,5 +49,6 @@ pub(super) fn story(
         say("  ", None, &chapter.reason);
     }
     chapter.evidence.iter().for_each(|line| say("  ", None, line));
+    chapter.cause.iter().for_each(|line| say("cause  ", None, line));
     term.write(out, &text);
 }

@@ -29,5 +29,10 @@ pub(super) fn run(sharded: &ShardedSweep, output: &OutputArgs, term: &Terminal) 
     let sweep =
         sharded.merge(&work, &status, &mut ProgressReporter::start(work.runs(), None, output.json, term))?;
     let go_on = (sweep.end == End::Missing).then(|| submit_line(sharded));
-    show(&SweepReport { sweep, took: status.took, go_on }, output, term)
+    show(
+        &SweepReport { sweep, took: status.took, go_on },
+        output,
+        (&sharded.folder().join("replays"), None),
+        term,
+    )
 }

@@ -4,6 +4,7 @@ use std::sync::mpsc::SyncSender;
 use std::time::Duration;
 
 use testbed::RunSpec;
+use testbed::cause::{self, Diagnosis};
 use testbed::replay::SavedRun;
 use testbed::report::Ending;
 use testbed::scenario::{Scenario, Source};
@@ -55,4 +56,26 @@ pub(super) fn run(args: &ShrinkArgs, source: &Source, spec: &RunSpec, term: &Ter
     let mut replay = best.replay(source.clone());
     VERSION.clone_into(&mut replay.seedbed);
     Some(Ok((best, replay)))
+}
+
+/// Tries a shrunk run of Linux programs without each of its faults. `None` if that finds a smaller run.
+pub(super) fn confirm(
+    args: &ShrinkArgs,
+    source: &Source,
+    shrunk: &ShrunkRun,
+    term: &Terminal,
+) -> Option<Diagnosis> {
+    if shrunk.spec.system.commands.is_none() || interrupt::is_requested() {
+        return None;
+    }
+    let line = ProgressLine::new(term);
+    line.begin("trying the run without each fault");
+    let pool = ThreadPool::of(args.jobs);
+    let scenario = source.parse().ok();
+    let spec = shrunk.spec.clone();
+    let diagnosis = interrupt::wait_for(move || {
+        let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
+        cause::confirm(&interrupt::runner(&pool), spec, known)
+    });
+    diagnosis.flatten().filter(|diagnosis| diagnosis.spec == shrunk.spec)
 }

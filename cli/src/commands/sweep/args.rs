@@ -13,8 +13,8 @@ use crate::changes::ScenarioChanges;
 use crate::commands::changed;
 use crate::commands::shards::args::ShardCommand;
 use crate::text::myself;
+use crate::triage::TriageArgs;
 use crate::values::duration;
-use crate::views::HtmlReportArgs;
 
 /// The default of `--max-failures`.
 pub(super) const MAX_FAILURES: u32 = 10;
@@ -106,7 +106,7 @@ pub(crate) struct OutputArgs {
     #[arg(long, short)]
     pub(crate) verbose: bool,
     #[command(flatten)]
-    pub(crate) page: HtmlReportArgs,
+    pub(crate) triage: TriageArgs,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -166,7 +166,8 @@ impl RunSelectionArgs {
 impl OutputArgs {
     pub(super) fn words(&self) -> Vec<String> {
         let mut words = option("junit", self.junit.as_deref().map(Path::display));
-        words.extend(option("report", self.page.path().map(Path::display)));
+        words.extend(option("report", self.triage.page.path().map(Path::display)));
+        words.extend(option("since", self.triage.since.as_deref().map(Path::display)));
         words.extend(flag("verbose", self.verbose));
         words.extend(flag("json", self.json == Some(JsonFormat::Document)));
         words.extend(flag("json=lines", self.json == Some(JsonFormat::Lines)));

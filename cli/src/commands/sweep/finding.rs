@@ -1,10 +1,14 @@
-//! A finding as lines of text, which all outputs share.
+//! A sweep's findings, in the forms that its outputs share.
 
-use testbed::sweep::{KnownRuns, SweepFinding};
+use testbed::sweep::{FindingDetails, KnownRuns, ScenarioTotals, Sweep, SweepFinding};
 
 use crate::changes::ScenarioChanges;
 use crate::commands::{replay_line, reproduce};
 use crate::text::{counted, one_line};
+use crate::triage::Lead;
+
+/// A report tries this many more seeds of a finding without faults.
+const FURTHER_SEEDS: usize = 3;
 
 /// The command that runs the finding's lowest seed.
 pub(super) fn command(finding: &SweepFinding<'_>) -> String {
@@ -14,10 +18,51 @@ pub(super) fn command(finding: &SweepFinding<'_>) -> String {
     reproduce(source, &changes, finding.group.first)
 }
 
+/// The findings that count towards `--max-failures`.
+pub(super) fn count(sweep: &Sweep<'_>) -> usize {
+    let findings = sweep.findings();
+    testbed::variants::count(
+        findings.map(|it| (std::ptr::from_ref(it.scenario), it.details.violation.as_ref())),
+    )
+}
+
+/// The findings of a sweep, before their experiments.
+pub(super) fn leads<'a>(sweep: &'a Sweep<'a>) -> Vec<Lead<'a>> {
+    let lead = |totals: &'a ScenarioTotals<'a>, finding: SweepFinding<'a>| {
+        let details = finding.details;
+        Lead {
+            scenario: totals.scenario,
+            signature: finding.signature.to_owned(),
+            short_signature: details.short_signature.clone(),
+            violation: details.violation.clone(),
+            summary: details.summary.clone(),
+            spec: finding.spec(),
+            further_specs: finding.further_specs().take(FURTHER_SEEDS).collect(),
+            failures: finding.group.seeds,
+            runs: totals.tally.runs,
+            seeds: details.seeds.iter().copied().collect(),
+            likelier: totals.likelier_kinds(details),
+            replay: details.replays.first().cloned(),
+            save_error: details.replays.lost.as_ref().map(|lost| lost.error.clone()),
+            command: Some(command(&finding)),
+        }
+    };
+    sweep.scenarios.iter().flat_map(|totals| totals.findings().map(move |it| lead(totals, it))).collect()
+}
+
 /// The finding's message and evidence, and the commands that repeat it.
 pub(super) fn lines(finding: &SweepFinding<'_>) -> Vec<String> {
-    let mut lines = description(finding, &finding.details.summary.evidence);
-    lines.extend(commands(finding).into_iter().map(|(label, command)| format!("{label}{command}")));
+    let FindingDetails { summary, replays, .. } = finding.details;
+    let mut lines = vec![one_line(&summary.message)];
+    lines.extend(summary.evidence.iter().map(|line| format!("  {}", one_line(line))));
+    match (replays.first(), &replays.lost) {
+        (Some(path), _) => {
+            lines.push(format!("replay:    {}", replay_line(path, finding.scenario.commands().is_some())))
+        }
+        (None, Some(lost)) => lines.push(format!("not saved: {}", lost.error)),
+        (None, None) => {}
+    }
+    lines.push(format!("reproduce: {}", command(finding)));
     lines
 }
 
@@ -25,21 +70,4 @@ pub(super) fn lines(finding: &SweepFinding<'_>) -> Vec<String> {
 pub(super) fn known_seeds(known: &KnownRuns<'_>) -> String {
     let first = known.first.map_or(String::new(), |seed| format!(", first seed {seed}"));
     counted(known.runs, "seed") + &first
-}
-
-/// The finding's message with some of its evidence, and why it has no replay.
-pub(super) fn description(finding: &SweepFinding<'_>, evidence: &[String]) -> Vec<String> {
-    let mut lines = vec![one_line(&finding.details.summary.message)];
-    lines.extend(evidence.iter().map(|line| format!("  {}", one_line(line))));
-    let replays = &finding.details.replays;
-    let lost = replays.lost.as_ref().filter(|_| replays.first().is_none());
-    lines.extend(lost.map(|lost| format!("not saved: {}", lost.error)));
-    lines
-}
-
-/// The commands that repeat the finding, each after its label.
-pub(super) fn commands(finding: &SweepFinding<'_>) -> Vec<(&'static str, String)> {
-    let has_commands = finding.scenario.commands().is_some();
-    let replay = finding.details.replays.first().map(|path| ("replay:    ", replay_line(path, has_commands)));
-    replay.into_iter().chain([("reproduce: ", command(finding))]).collect()
 }

@@ -1,15 +1,17 @@
 //! A sweep as JSON: one document, or a stream of events that ends with that document.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use testbed::sweep::{Caveat, KnownRuns, ScenarioTotals, Sweep};
+use testbed::sweep::{Caveat, KnownRuns, ScenarioTotals, Sweep, Tally};
 
 use super::args::JsonFormat;
 use super::{SweepReport, coverage};
 use crate::exit::Exit;
 use crate::properties;
 use crate::term::Terminal;
+use crate::triage::{self, Triage};
 
 /// Prints an event, if events are wanted.
 pub(super) fn event(form: Option<JsonFormat>, term: &Terminal, name: &str, mut fields: Value) {
@@ -19,11 +21,13 @@ pub(super) fn event(form: Option<JsonFormat>, term: &Terminal, name: &str, mut f
     }
 }
 
-pub(super) fn end(report: &SweepReport<'_>, form: Option<JsonFormat>, term: &Terminal) {
-    match form {
-        Some(JsonFormat::Document) => term.json(&document(report)),
-        Some(JsonFormat::Lines) => event(form, term, "end", document(report)),
-        None => {}
+pub(super) fn end(report: &SweepReport<'_>, triage: &Triage<'_>, form: Option<JsonFormat>, term: &Terminal) {
+    let Some(wanted) = form else { return };
+    let mut document = document(report);
+    triage::json::add(triage, &mut document);
+    match wanted {
+        JsonFormat::Document => term.json(&document),
+        JsonFormat::Lines => event(form, term, "end", document),
     }
 }
 
@@ -57,12 +61,17 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         .unfinished
         .iter()
         .map(|(index, why)| json!({ "seed": sweep.work.seeds.get(*index), "why": why }));
-    let saved = totals.details.iter().map(|(signature, details)| (signature, &details.replays.saved));
-    let evidence = totals.details.iter().map(|(signature, details)| (signature, &details.evidence));
-    let lost = totals
-        .details
-        .iter()
-        .filter_map(|(signature, details)| Some((signature, details.replays.lost.as_ref()?)));
+    // These released maps have the short signatures as their keys. The lowest seed comes last, so that it wins.
+    let mut findings = Vec::from_iter(totals.findings());
+    findings.sort_by_key(|finding| Reverse(finding.group.first));
+    let details = findings.iter().map(|finding| (&finding.details.short_signature, finding.details));
+    let evidence = details.clone().map(|(signature, details)| (signature, &details.evidence));
+    let lost =
+        details.clone().filter_map(|(signature, details)| Some((signature, details.replays.lost.as_ref()?)));
+    let mut saved: BTreeMap<_, BTreeMap<_, _>> = BTreeMap::new();
+    for (signature, details) in details {
+        saved.entry(signature).or_default().extend(&details.replays.saved);
+    }
     let known = totals.known_findings.iter().map(|KnownRuns { finding, runs, first, .. }| {
         json!({ "name": finding.name, "reason": finding.reason, "runs": runs, "first": first })
     });
@@ -74,7 +83,7 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
     json!({
         "file": totals.scenario.source().file,
         "scenario": totals.scenario.name(),
-        "tally": totals.verdicts(),
+        "tally": with_short_signatures(totals),
         "known_findings": Vec::from_iter(known),
         "bad_input": totals.bad_input,
         "not_finished": Vec::from_iter(unfinished),
@@ -84,7 +93,16 @@ fn scenario(sweep: &Sweep<'_>, totals: &ScenarioTotals<'_>) -> Value {
         "basis": totals.basis,
         "properties": properties::document(&totals.properties),
         "evidence": BTreeMap::from_iter(evidence),
-        "replays": BTreeMap::from_iter(saved),
+        "replays": saved,
         "not_saved": BTreeMap::from_iter(lost),
     })
+}
+
+fn with_short_signatures(totals: &ScenarioTotals<'_>) -> Tally {
+    let mut tally = totals.verdicts();
+    for (signature, group) in std::mem::take(&mut tally.findings) {
+        let findings = BTreeMap::from([(totals.details[&signature].short_signature.clone(), group)]);
+        tally.merge(Tally { findings, ..Tally::default() });
+    }
+    tally
 }

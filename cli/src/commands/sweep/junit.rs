@@ -90,7 +90,7 @@ fn failure(findings: &[SweepFinding<'_>]) -> Option<XmlElement> {
         format!("{}: {}\n{}\n", it.signature, counted(it.group.seeds, "seed"), finding::lines(it).join("\n"))
     });
     let failure = XmlElement::new("failure").attribute("message", &first.group.message);
-    Some(failure.attribute("type", first.signature).text(&String::from_iter(described)))
+    Some(failure.attribute("type", &first.details.short_signature).text(&String::from_iter(described)))
 }
 
 fn error(notes: &[SweepCaveat<'_>]) -> Option<XmlElement> {

@@ -1,35 +1,15 @@
-//! The page of a sweep: its summary, then a run of each finding.
+//! The overview on the page of a sweep, without its findings.
 
 use testbed::show;
-use testbed::sweep::SweepFinding;
-use testbed::timeline::Keep;
-use testbed::view::page::{Chapter, Mark, Packed, Plot, Tone};
+use testbed::view::page::{Chapter, Mark, Plot, Tone};
 
-use super::summary::{pace, progress, simulated, title, verdicts};
+use super::summary::{has_only_commands, pace, progress, simulated, title, verdicts};
 use super::{SweepReport, finding, notes};
-use crate::basis;
 use crate::exit::Exit;
-use crate::interrupt;
 use crate::text::{as_called, count, counted};
+use crate::triage::page::add_passes;
 
-/// This many findings are shown with a run. They share the page's size limit.
-const RUNS_MAX: usize = 10;
-
-pub(super) fn chapters(report: &SweepReport<'_>) -> Vec<Packed> {
-    let sweep = &report.sweep;
-    let chapters = 1 + sweep.findings().take(RUNS_MAX).count();
-    let runs = sweep.findings().take(RUNS_MAX).filter_map(|found| {
-        let spec = found.spec();
-        let command = finding::command(&found);
-        interrupt::wait_for(move || {
-            let (run, timeline) = show::record(&spec, Keep::default(), None);
-            show::result_chapter(&spec, &run, command).pack(Some(timeline), chapters)
-        })
-    });
-    [summary(report).pack(None, chapters)].into_iter().chain(runs).collect()
-}
-
-fn summary(report: &SweepReport<'_>) -> Chapter {
+pub(super) fn overview(report: &SweepReport<'_>) -> Chapter {
     let sweep = &report.sweep;
     let all = sweep.total();
     let (tone, verdict) = match (Exit::from(sweep.conclusion()), sweep.findings().count() as u64) {
@@ -54,15 +34,6 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
         ("Took", pace(report)),
     ];
     chapter.facts.extend(show::planted(sweep.work.bug));
-    let found = sweep.findings().map(|SweepFinding { scenario, signature, group, details, .. }| {
-        [
-            signature.to_owned(),
-            count(group.seeds),
-            format!("{}, seed {}", scenario.name(), group.first),
-            details.summary.message.clone(),
-        ]
-    });
-    chapter.table("Findings", ["Signature", "Seeds", "First run", "Reason"], found);
     let known = sweep.scenarios.iter().flat_map(|totals| {
         totals.known_findings.iter().map(|it| {
             [
@@ -77,12 +48,11 @@ fn summary(report: &SweepReport<'_>) -> Chapter {
     for totals in &sweep.scenarios {
         let of =
             if sweep.scenarios.len() > 1 { format!(" of {}", totals.scenario.name()) } else { String::new() };
-        let rows = basis::rows(&totals.basis).into_iter().map(|(label, words)| [label.to_owned(), words]);
-        chapter.table(&format!("The passes{of}"), ["Subject", "Facts"], rows);
-        show::add_properties(&mut chapter, &format!("Properties{of}"), &totals.properties);
+        add_passes(&mut chapter, &of, &totals.basis, &totals.properties);
     }
     let share = |runs: u64| 100.0 * runs as f64 / all.runs as f64;
-    let marks = all.counts.iter().map(|(name, n)| Mark {
+    let shown = all.counts.iter().filter(|(_, n)| n.runs > 0 || !has_only_commands(sweep));
+    let marks = shown.map(|(name, n)| Mark {
         name: (*name).to_owned(),
         colour: 0,
         value: share(n.runs),

@@ -124,7 +124,8 @@ impl Observer for ProgressReporter {
     fn on_finding(&mut self, found: SweepFinding<'_>) {
         let (scenario, signature, seed) = (found.scenario.name(), found.signature, found.group.first);
         let fields = json!({
-            "scenario": scenario, "signature": signature, "seed": seed, "message": found.group.message,
+            "scenario": scenario, "signature": found.details.short_signature, "full_signature": signature,
+            "seed": seed, "message": found.group.message,
             "replay": found.details.replays.first().map(|path| path.to_string_lossy()),
             "reproduce": finding::command(&found),
         });

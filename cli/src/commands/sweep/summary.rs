@@ -1,17 +1,18 @@
-//! A sweep as text: totals first, findings last. Without `--verbose` it fits one screen.
+//! A sweep as text: totals first, findings last. Without `--verbose` it fits one screen, unless it has many findings.
 
-use std::collections::BTreeSet;
 use std::slice;
 use std::time::Duration;
 
 use testbed::scenario::Scenario;
-use testbed::sweep::{Caveat, Conclusion, End, ScenarioTotals, Sweep, SweepFinding, Tally};
+use testbed::sweep::{Caveat, Conclusion, End, ScenarioTotals, Sweep, Tally};
 
 use super::{SweepReport, finding, notes};
 use crate::basis;
 use crate::properties;
 use crate::term::{OutputStream, Style, Terminal};
 use crate::text::{count, counted, one_line, percent, short, span, table};
+use crate::triage::text::FindingsText;
+use crate::triage::{Lead, Triage};
 use crate::wrap::wrapped;
 
 const SCREEN_LINES: usize = 24;
@@ -19,13 +20,18 @@ const SCREEN_LINES: usize = 24;
 const NOTES_MAX: usize = 3;
 const NOTES_WITHOUT_FINDINGS_MAX: usize = 8;
 const KNOWN_FINDINGS_MAX: usize = 2;
-const FINDINGS_LINES: usize = 13;
 /// Missing shards can split the seeds that are done into thousands of ranges.
 const RANGES_MAX: usize = 4;
 
-pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: OutputStream, term: &Terminal) -> String {
+pub(super) fn text(
+    report: &SweepReport<'_>,
+    triage: &Triage<'_>,
+    verbose: bool,
+    out: OutputStream,
+    term: &Terminal,
+) -> String {
     let sweep = &report.sweep;
-    let (summary, total) = (SummaryFormatter { sweep, verbose, out, term }, sweep.total());
+    let (summary, total) = (SummaryFormatter { sweep, triage, verbose, out, term }, sweep.total());
     let head =
         summary.folded(&summary.totals(&total, &pace(report))) + &summary.basis() + &summary.properties();
     let notes = summary.folded(&(summary.notes() + &summary.known_findings()));
@@ -45,6 +51,7 @@ pub(super) fn text(report: &SweepReport<'_>, verbose: bool, out: OutputStream, t
 
 struct SummaryFormatter<'a> {
     sweep: &'a Sweep<'a>,
+    triage: &'a Triage<'a>,
     verbose: bool,
     out: OutputStream,
     term: &'a Terminal,
@@ -111,7 +118,8 @@ impl SummaryFormatter<'_> {
 
     fn situations(&self, tally: &Tally) -> String {
         let mut lines = vec![["situation", "in runs", "total"].map(str::to_owned).to_vec()];
-        let shown = tally.counts.iter().filter(|(_, times)| self.verbose || times.runs > 0);
+        let lists_unreached = self.verbose && !has_only_commands(self.sweep);
+        let shown = tally.counts.iter().filter(|(_, times)| lists_unreached || times.runs > 0);
         lines.extend(
             shown.map(|(name, times)| {
                 vec![one_line(name), percent(times.runs, tally.runs), count(times.total)]
@@ -169,22 +177,9 @@ impl SummaryFormatter<'_> {
     }
 
     fn findings(&self) -> String {
-        let mut signatures = BTreeSet::new();
-        let (distinct, repeated): (Vec<_>, Vec<_>) =
-            self.sweep.findings().partition(|it| signatures.insert(it.signature));
-        // Findings with the same signature are the same kind of failure. Print the first in full and the repeats
-        // briefly, so that more findings fit on the screen.
-        let distinct = distinct.iter().map(|it| self.finding(it, &it.details.summary.evidence));
-        let repeated = repeated
-            .iter()
-            .map(|it| self.finding(it, if self.verbose { &it.details.summary.evidence } else { &[] }));
-        let all = Vec::from_iter(distinct.chain(repeated));
-        // Limit the output by lines, not by findings, because a finding printed in full is several times longer
-        // than a brief one.
-        let fits =
-            |shown: &usize| all.iter().take(*shown).flat_map(|it| it.lines()).count() <= FINDINGS_LINES;
-        let shown = (1..=FINDINGS_LINES).take_while(fits).last().unwrap_or(1);
-        let mut text = self.first(all, shown, "more finding");
+        let Self { triage, verbose, out, term, .. } = *self;
+        let frequency = &|lead: &Lead<'_>| format!(": {}", counted(lead.failures, "seed"));
+        let mut text = FindingsText { triage, verbose, frequency, out, term }.text();
         // Print each replay that could not be saved, even if it overflows the screen. No other copy exists.
         let unsaved = self.sweep.findings().filter(|finding| finding.details.replays.saved.is_empty());
         for lost in unsaved.filter_map(|finding| finding.details.replays.lost.as_ref()) {
@@ -192,19 +187,6 @@ impl SummaryFormatter<'_> {
             text += &format!("save the next line as a file for `seedbed replay`:\n{replay}\n");
         }
         text
-    }
-
-    fn finding(&self, finding: &SweepFinding<'_>, evidence: &[String]) -> String {
-        let of = self.of_scenario(finding.scenario);
-        let what = one_line(&format!("{}{of}: {}", finding.signature, counted(finding.group.seeds, "seed")));
-        let mut text = format!("  {} {what}\n", self.paint(Style::Red, "finding"));
-        for line in finding::description(finding, evidence) {
-            text += &format!("    {}\n", one_line(&line));
-        }
-        for (label, command) in finding::commands(finding) {
-            text += &self.term.folder(self.out).command(&format!("    {label}"), &one_line(&command));
-        }
-        self.folded(&text)
     }
 
     /// Up to `most` items, and a line that counts the others.
@@ -218,6 +200,11 @@ impl SummaryFormatter<'_> {
             counted((items.len() - most) as u64, others)
         )
     }
+}
+
+/// Most situations are those of the built-in servers, and no command can reach them.
+pub(super) fn has_only_commands(sweep: &Sweep<'_>) -> bool {
+    sweep.scenarios.iter().all(|totals| totals.scenario.commands().is_some())
 }
 
 pub(super) fn title(sweep: &Sweep<'_>) -> String {
