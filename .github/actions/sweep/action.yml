@@ -1,5 +1,5 @@
 name: Seedbed sweep
-description: Sweeps scenarios, annotates their findings, and uploads reports, replays and bundles.
+description: Sweeps scenarios, lists and annotates their findings, and uploads reports, replays and bundles.
 inputs:
   scenarios:
     description: Files, folders or built-in names. The default is that of seedbed.toml.
@@ -16,6 +16,12 @@ inputs:
 runs:
   using: composite
   steps:
+    # The report compares its findings with these. A cache's key can be written only once, so each run has its own.
+    - uses: actions/cache/restore@v4
+      with:
+        path: runs/${{ inputs.artifact }}/findings
+        key: findings/${{ inputs.artifact }}/${{ github.run_id }}-${{ github.run_attempt }}
+        restore-keys: findings/${{ inputs.artifact }}/
     - run: bash "$GITHUB_ACTION_PATH/sweep.sh"
       shell: bash
       env:
@@ -24,6 +30,11 @@ runs:
         ARGUMENTS: ${{ inputs.arguments }}
         SEEDBED: ${{ inputs.seedbed }}
         OUT: runs/${{ inputs.artifact }}
+    - uses: actions/cache/save@v4
+      if: always()
+      with:
+        path: runs/${{ inputs.artifact }}/findings
+        key: findings/${{ inputs.artifact }}/${{ github.run_id }}-${{ github.run_attempt }}
     - uses: actions/upload-artifact@v4
       if: always()
       with:

@@ -9,5 +9,5 @@ arguments=()
 [ -z "${SEEDS-}" ] || arguments+=(--seeds "$SEEDS")
 
 mkdir -p "$OUT"
-# Seedbed itself prints the annotations.
+# Seedbed itself prints the annotations, and writes the job's summary.
 exec "$SEEDBED" sweep "${arguments[@]}" --pack --out "$OUT" --report "$OUT/report.html" --junit "$OUT/junit.xml"
