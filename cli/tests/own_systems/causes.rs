@@ -211,7 +211,7 @@ fn story_does_not_suspect_a_damaged_file_that_nothing_reads() {
         dir.line(&format!("play {} --allow-commands", dir.only_file(&format!("of-{seed}")))).exits(1).out
     }));
     has(&played, &["It had not flushed /data/memo"]);
-    assert!(!played.contains("Look first"), "{played}");
+    assert!(!played.contains("suspicious"), "{played}");
 }
 
 #[test]

@@ -186,11 +186,11 @@ fn errors_with_one_stack_and_other_names_are_one_finding() {
 /// The server dies of the user that it is sent, or of one of two files.
 const USERS: &str = "import random, socket, sys, time
 if sys.argv[1] == 'test':
-    socket.create_connection(('a', 7000)).sendall(random.choice(['ann', 'bob', 'eve', 'kim']).encode())
+    socket.create_connection(('a', 7000)).sendall(b'pool ' + random.choice([b'ann', b'bob', b'eve', b'kim']))
     sys.exit(time.sleep(1))
 server = socket.create_server(('', 7000))
 print('up', flush=True)
-user = server.accept()[0].recv(9).decode()
+user = server.accept()[0].recv(9).decode()[5:]
 sys.exit(random.choice([f'fatal: no pool for {user}', 'fatal: no pool for index', 'fatal: no pool for lock']))
 ";
 
