@@ -79,6 +79,10 @@ impl CauseText {
                 return text;
             }
         };
+        let needed = diagnosis.needed_kinds.iter();
+        text.lines.extend(
+            needed.map(|kind| format!("it needs the kind `{kind}`: the run passes without those faults")),
+        );
         if faults.len() <= FAULTS_MAX {
             text.lines.extend(faults.iter().map(|fault| show::fault(fault, &spec.node_names())));
         }

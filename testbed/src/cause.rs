@@ -56,6 +56,8 @@ pub struct Diagnosis {
     pub is_confirmed: bool,
     /// Its end without all of them.
     pub without_faults: Experiment,
+    /// If they are not confirmed: each kind without whose faults it passes.
+    pub needed_kinds: Vec<Kind>,
     /// Lost data that a node has read again. It is empty unless the run passes with kills in place of its power losses,
     /// and the violation itself shows no trace of a fault.
     pub losses: Vec<LostWrite>,
@@ -157,8 +159,31 @@ pub fn confirm(runner: &Runner<'_>, mut spec: RunSpec, known: &[KnownFinding]) -
         Some(guests) if is_confirmed => guests.cut_requests.clone(),
         _ => Vec::new(),
     };
-    let faults = run.strikes().cloned().collect();
-    Some(Diagnosis { spec, violation, faults, is_confirmed, without_faults, losses, cut_requests })
+    let faults = Vec::from_iter(run.strikes().cloned());
+    let mut needed_kinds = if is_confirmed { Vec::new() } else { kinds_of(&faults) };
+    needed_kinds.truncate(FAULTS_MAX);
+    needed_kinds.retain(|kind| {
+        let mut fewer = spec.clone();
+        fewer.schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != *kind));
+        experiment(limits, &fewer, &signature) == Experiment::Passes
+    });
+    Some(Diagnosis {
+        spec,
+        violation,
+        faults,
+        is_confirmed,
+        without_faults,
+        needed_kinds,
+        losses,
+        cut_requests,
+    })
+}
+
+fn kinds_of(faults: &[FiredFault]) -> Vec<Kind> {
+    let mut kinds = Vec::from_iter(faults.iter().filter_map(FiredFault::kind));
+    kinds.sort();
+    kinds.dedup();
+    kinds
 }
 
 /// A kill differs from a power loss in that it loses no data, and closes all connections.
@@ -200,16 +225,12 @@ impl Diagnosis {
         }
         match (self.first_loss(), other.first_loss()) {
             (Some(own), Some(other)) => own == other,
-            (None, None) => self.violation.kind == FindingKind::Safety && self.kinds() == other.kinds(),
+            (None, None) => {
+                self.violation.kind == FindingKind::Safety
+                    && kinds_of(&self.faults) == kinds_of(&other.faults)
+            }
             _ => false,
         }
-    }
-
-    fn kinds(&self) -> Vec<Kind> {
-        let mut kinds = Vec::from_iter(self.faults.iter().filter_map(FiredFault::kind));
-        kinds.sort();
-        kinds.dedup();
-        kinds
     }
 
     /// Its first loss, without the parts that differ between runs.

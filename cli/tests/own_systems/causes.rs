@@ -274,3 +274,40 @@ fn symptoms_of_one_lost_write_are_one_finding() {
     assert!(causes[0]["findings"][1].is_object(), "{}", ran.err);
     has(&ran.err, &["with the same cause: linearizable/get/", "needs an fsync of"]);
 }
+
+#[test]
+fn run_with_many_faults_left_names_the_kind_that_it_needs() {
+    let kills =
+        "fault = [{ kind = 'kill', target = 'a', from = '100ms', every = '100ms', restart-after = '10ms' }]";
+    let keys = format!("{kills}\nservice.a.command = 'sh a.sh'\ntest.run = 'sleep 2'");
+    let Some(dir) = scenario("many-kills", &keys) else { return };
+    dir.write("a.sh", "echo >>lives; [ $(wc -l <lives) -gt 10 ] && exit 1; exec sleep 999");
+    has(&dir.line("sweep s.toml --seeds 0 --report a.html").exits(1).out, &["it needs the kind `kill`"]);
+}
+
+/// Ignores a failed write of its log, and leaves a mark there. Its recovery stops at that mark.
+const CARELESS: &str = "import json, os, sys
+log = os.open('log', os.O_WRONLY | os.O_APPEND | os.O_CREAT)
+data, mark = dict(json.loads(line) for line in open('log').read().split('!')[0].splitlines()), ''
+for request in map(json.loads, sys.stdin):
+    if request['value'] is not None:
+        try: os.write(log, (mark + json.dumps([request['key'], request['value']]) + '\\n').encode())
+        except OSError: mark = '!'
+        data[request['key']] = request['value']
+    print(json.dumps({'type': 'ok', 'value': data.get(request['key'])}), flush=True)
+";
+
+#[test]
+fn value_that_follows_a_failed_write_names_that_write() {
+    let Some(dir) = scenario("careless", "") else { return };
+    dir.write("log.py", CARELESS);
+    let keys = "name = 'careless'\nbudget.time = '2s'
+cluster = { nodes = 1, clients = 1, command = '/usr/bin/python3 log.py', client = {} }
+workload = [{ rate = 100.0, keys = 8, mix = { get = 1.0, put = 1.0 } }]
+fault = [{ kind = 'io-error', at = '300ms', for = '200ms', share = 1.0, side = 'writes' }, { kind = 'kill', at = '1500ms', restart-after = '1ms' }]";
+    dir.write("log.toml", keys);
+    has(
+        &dir.line("run log.toml").exits(1).out,
+        &["a write of n1 to /data/log failed at", "it went on, wrote put("],
+    );
+}

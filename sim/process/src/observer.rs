@@ -143,6 +143,8 @@ pub enum Observation<'a> {
         /// The number of bytes.
         len: u64,
     },
+    /// A write to the file with this [id](sim::SimFile::id) fails, or is cut short.
+    WriteFails(u64),
     /// It looks for this name in a folder of the node's disk.
     LooksUp(&'a OsStr),
     /// It lists this folder of the node's disk.

@@ -55,12 +55,16 @@ impl StoredFile {
     /// Writes at an offset. Returns the range, which is short on a full disk. The caller holds the lock for writing.
     pub(super) async fn write(&self, offset: u64, mut bytes: Vec<u8>) -> nix::Result<Range<u64>> {
         let len = self.file.write_len(offset, bytes.len());
-        if len < bytes.len() {
+        let is_short = len < bytes.len();
+        if is_short {
             self.volume.observe(Observation::DiskError);
             bytes.truncate(len);
         }
         let end = offset.checked_add(len as u64).filter(|end| *end <= SIZE_MAX).ok_or(Errno::EFBIG)?;
         let (written, bytes) = self.file.write_at(offset, bytes).await;
+        if is_short || written.is_err() {
+            self.volume.observe(Observation::WriteFails(self.file.id()));
+        }
         written.map_err(errno)?;
         self.volume.observe(Observation::Write { file: self.file.id(), offset, bytes: &bytes });
         if let Some(mirror) = self.mirror() {

@@ -38,6 +38,9 @@ pub(super) fn observe(
         Observation::Write { file, offset, bytes } => {
             deployment.writes.borrow_mut().write(node, deployment.control.now(), file, offset, bytes)
         }
+        Observation::WriteFails(file) => {
+            deployment.writes.borrow_mut().write_fails(node, deployment.control.now(), file)
+        }
         Observation::Reads { file, offset, len } => {
             note_access(deployment, node, &Access::Bytes(file, offset..offset.saturating_add(len)));
         }

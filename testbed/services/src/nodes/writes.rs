@@ -14,7 +14,7 @@ use contract::kv::{Op, Ret};
 use contract::{Bytes, NodeId, Time};
 use process::path_of_stored;
 use sim::DiskEntry;
-use timeline::{Clue, FileAction, NodeNames, Recorder};
+use timeline::{Clue, FileAction, NodeNames, Recorder, Sentence, sentence};
 
 use super::rereads::{Damage, REACTION_MAX, Rereads};
 use crate::traffic;
@@ -69,6 +69,8 @@ struct NodeLedger {
     names: BTreeSet<Rc<str>>,
     /// When it went down, and whether it lost power.
     downs: Vec<(Time, bool)>,
+    /// The latest failed write to each file, in the node's present life.
+    failed_writes: BTreeMap<u64, Time>,
 }
 
 /// A client's write, by the label of its value.
@@ -77,6 +79,8 @@ struct ClientWrite {
     invoked: Time,
     acknowledged: Option<(Time, NodeId)>,
     is_written: bool,
+    /// A node and a file that took it after a failed write, and the time of that failure.
+    after_failure: Option<(NodeId, u64, Time)>,
     /// The nodes that have synced it, each with the file.
     synced: BTreeMap<NodeId, u64>,
 }
@@ -137,6 +141,7 @@ impl WriteLedger {
             invoked: at,
             acknowledged: None,
             is_written: false,
+            after_failure: None,
             synced: BTreeMap::new(),
         };
         self.values.extend(label(op).map(|label| (label.to_vec(), write())));
@@ -158,15 +163,18 @@ impl WriteLedger {
             FileAction::Write(offset..offset + bytes.len() as u64, traffic::text::printable(bytes).into())
         });
         let mut samples = vec![(offset, bytes[..bytes.len().min(SAMPLE_BYTES)].to_vec())];
+        let ledger = self.nodes.entry(node).or_default();
+        let failure = ledger.failed_writes.get(&file).map(|failed| (node, file, *failed));
         for (start, label) in value_labels(bytes) {
             // A later copy of a synced value, such as a page of a tree, may be lost without harm.
             if let Some(write) = self.values.get_mut(label).filter(|write| !write.synced.contains_key(&node))
             {
                 write.is_written = true;
+                write.after_failure = write.after_failure.or(failure);
                 samples.push((offset + start as u64, label.to_vec()));
             }
         }
-        let unsynced = &mut self.nodes.entry(node).or_default().unsynced;
+        let unsynced = &mut ledger.unsynced;
         unsynced.push_back(UnsyncedWrite {
             at,
             file,
@@ -177,6 +185,10 @@ impl WriteLedger {
             sync: SyncState::None,
         });
         unsynced.drain(..unsynced.len().saturating_sub(WRITES_MAX));
+    }
+
+    pub(super) fn write_fails(&mut self, node: NodeId, at: Time, file: u64) {
+        self.nodes.entry(node).or_default().failed_writes.insert(file, at);
     }
 
     pub(super) fn rename(&self, node: NodeId, at: Time, file: u64, path: &Path) {
@@ -247,6 +259,7 @@ impl WriteLedger {
         let ledger = self.nodes.entry(node).or_default();
         let lost_power = down != Down::Kill;
         ledger.downs.push((at, lost_power));
+        ledger.failed_writes.clear();
         self.rereads.after_down(node, at);
         if !lost_power {
             return;
@@ -395,6 +408,7 @@ impl WriteLedger {
             // A power loss cannot have taken a value that a client wrote later.
             let last_write = named.iter().filter_map(|label| Some(self.values.get(*label)?.invoked)).max();
             causes.retain(|lost| Some(lost.at) >= last_write);
+            violation.add_all(named.iter().filter_map(|label| self.written_after_failure(label)).take(1));
             violation.subjects.losses.extend(self.latest_of(&all).map(|lost| lost.data_loss()));
         }
         causes.truncate(LOSSES_MAX);
@@ -407,6 +421,22 @@ impl WriteLedger {
             violation.add_all(causes);
             violation.add(Fact::DiskModel(self.model.to_owned()));
         }
+    }
+
+    /// A recovery may stop at the remains of a failed write, and drop all later ones.
+    fn written_after_failure(&self, label: &[u8]) -> Option<Sentence> {
+        let ClientWrite { op, after_failure, .. } = self.values.get(label)?;
+        let (node, file, failed) = (*after_failure)?;
+        let ledger = &self.nodes[&node];
+        let (down, _) = ledger.downs.iter().find(|(at, _)| *at > failed)?;
+        let path = shown(ledger.paths.get(&file)?);
+        Some(sentence!(
+            "a write of {node} to {path} failed at {failed}; it went on, wrote {op} there, and went down at {down}",
+            node,
+            failed,
+            op,
+            down = *down
+        ))
     }
 
     fn read_before_failure(&self, kind: FindingKind, failing: &[NodeId], at: Time) -> Vec<LostWrite> {
