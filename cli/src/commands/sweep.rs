@@ -173,7 +173,8 @@ fn go_on(args: &SweepArgs, sweep: &Sweep<'_>, took: Duration) -> Option<String> 
         Duration::ZERO => time,
         left => Duration::from_secs(left.as_secs() + 1).min(time),
     });
-    let (found, most) = (finding::count(sweep) as u32, args.max_failures.unwrap_or(MAX_FAILURES));
+    let found = finding::count(sweep) as u32;
+    let most = args.max_failures.unwrap_or(MAX_FAILURES);
     let left = if found < most { most - found } else { most };
     // With `--resume`, the next sweep reloads this sweep's results. It skips the finished seeds itself, so pass all
     // seeds. It counts the reloaded findings towards `--max-failures`, so add their number to the limit. Without

@@ -31,7 +31,8 @@ pub(super) fn text(
     term: &Terminal,
 ) -> String {
     let sweep = &report.sweep;
-    let (summary, total) = (SummaryFormatter { sweep, triage, verbose, out, term }, sweep.total());
+    let summary = SummaryFormatter { sweep, triage, verbose, out, term };
+    let total = sweep.total();
     let head =
         summary.folded(&summary.totals(&total, &pace(report))) + &summary.basis() + &summary.properties();
     let notes = summary.folded(&(summary.notes() + &summary.known_findings()));

@@ -1,4 +1,4 @@
-//! Who waits for what when a run ends, or a node goes down.
+//! Tracks unanswered requests and waiting threads, for the evidence of a hang or a stop.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

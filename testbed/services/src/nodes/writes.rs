@@ -271,7 +271,8 @@ impl WriteLedger {
             lost
         };
         // Only the first lost write of each file and of each value is described.
-        let (mut files, mut values) = (BTreeMap::new(), BTreeSet::new());
+        let mut files = BTreeMap::new();
+        let mut values = BTreeSet::new();
         for write in std::mem::take(&mut ledger.unsynced) {
             let UnsyncedWrite { len, offset, file, .. } = write;
             let undone =
