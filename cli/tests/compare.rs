@@ -181,6 +181,37 @@ fn regions_get_a_warm_up_for_their_election_and_show_their_leaders() {
 }
 
 #[test]
+fn early_retries_and_busy_clients_are_told_beside_the_fsyncs() {
+    let dir = TestDir::new("compare-retries");
+    dir.write(
+        "retries.toml",
+        "name = 'retries'\nbudget.time = '3s'\ncluster.clients = 4\nnet.latency = '10ms'\n\
+         workload = [{ rate = 100, retry-after = '20ms' }]\ncompare.metrics = ['fsyncs per operation']",
+    );
+    let line = "compare retries.toml --vary cluster.nodes=3,7 --seeds 0..4 --json";
+    let told = notes(&dir.line(line).exits(0).json());
+    assert!(told.contains("workload.retry-after") && told.contains("free client"), "{told}");
+}
+
+#[test]
+fn queue_that_outlasts_the_warm_up_decides_no_winner() {
+    let dir = TestDir::new("compare-queue");
+    // An operation of ABD that meets a starting node waits for its timeout.
+    dir.write(
+        "queue.toml",
+        "name = 'queue'\nbudget.time = '5s'\ncluster.clients = 20\nworkload = [{ rate = 100 }]\n\
+         compare.metrics = ['response p99']",
+    );
+    for (warm_up, is_told) in [("1s", true), ("3s", false)] {
+        let line =
+            format!("compare queue.toml --vary cluster.protocol=raft,abd --set budget.warm-up={warm_up}");
+        let compared = dir.line(&format!("{line} --seeds 0..8")).exits(0);
+        let text = compared.out + &compared.err;
+        assert_eq!(text.contains("a queue from the start-up outlasts"), is_told, "{text}");
+    }
+}
+
+#[test]
 fn slower_variant_does_not_hide_an_outage_behind_its_own_threshold() {
     let dir = TestDir::new("compare-threshold");
     dir.write(

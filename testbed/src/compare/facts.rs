@@ -24,6 +24,9 @@ pub struct RunFacts {
     /// For how long leaders were in each zone, or at each of the scenario's nodes. Empty if all nodes are alike.
     pub(super) leaders: BTreeMap<String, Duration>,
     pub(super) includes_first_election: bool,
+    /// See [`has_queue_from_start`].
+    #[serde(default)]
+    pub(super) has_queue_from_start: bool,
     pub(super) has_lost_messages: bool,
     /// Each metric before the first fault. Empty if faults recur, or none struck.
     pub(super) calm: Vec<Option<f64>>,
@@ -61,6 +64,7 @@ impl RunFacts {
             strikes: strikes(run),
             leaders,
             includes_first_election: measurements.includes_first_election(),
+            has_queue_from_start: has_queue_from_start(run),
             has_lost_messages: measurements.value("messages-lost").is_some_and(|lost| lost > 0.0),
             calm: calm.iter().flat_map(|calm| METRICS.iter().map(|metric| finite(metric.of(calm)))).collect(),
         }
@@ -91,6 +95,20 @@ impl RunFacts {
         let ends = self.outages_of(strike).map(|(_, end)| end);
         ends.fold(strike.last_late, Time::max).since(strike.at)
     }
+}
+
+/// Whether an operation was stuck when the warm-up ended, and no fault can be the cause. It then counts with the wait of
+/// the start-up, and so does the queue behind it.
+fn has_queue_from_start(run: &RunResult) -> bool {
+    let start = run.measurements.start();
+    let operations = Vec::from_iter(run.measurements.operations());
+    let mut later = Vec::from_iter(operations[operations.len() / 2..].iter().map(|it| it.response));
+    later.sort_unstable();
+    let Some(&p99) = later.get(later.len() * 99 / 100) else { return false };
+    let first_fault = run.strikes().map(|fault| fault.at).min().unwrap_or(Time::FAR);
+    let mut arrivals = operations.iter().map(|it| Time::ZERO + it.at.since(Time::ZERO + it.response));
+    // The times of operations are whole milliseconds.
+    arrivals.any(|at| at < first_fault && start.since(at) > 2 * p99 + Duration::from_millis(1))
 }
 
 fn strikes(run: &RunResult) -> Vec<Strike> {

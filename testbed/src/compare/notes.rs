@@ -26,6 +26,8 @@ const RECOVERY: &[&str] = &["elections", "catch-up"];
 const TRAFFIC: &[&str] = &["messages per operation", "bytes per operation"];
 const SYNCS: &[&str] = &["fsyncs per operation"];
 const SPACE: &[&str] = &["write amplification", "read amplification", "space amplification"];
+/// A cause that adds work may change any metric.
+const ANY: &[&[&str]] = &[];
 
 /// The size of a preloaded key in an engine. Other keys are a little shorter.
 const KEY_BYTES: usize = 10;
@@ -50,11 +52,12 @@ const CAUSES: &[Cause] = &[
     (&[TAIL, OUTAGE], lost_requests),
     (&[TAIL, OUTAGE, RECOVERY], spread_of_timeouts),
     (&[OUTAGE, RECOVERY], further_timers),
-    (&[SPEED, TAIL, OUTAGE, RECOVERY, TRAFFIC], early_suspicion),
-    (&[SPEED, TAIL, TRAFFIC], early_retries),
-    (&[SPEED, TAIL, TRAFFIC], early_resends),
-    (&[QUEUED], busy_clients),
-    (&[SPEED, TAIL, OUTAGE, RECOVERY], late_election),
+    (ANY, early_suspicion),
+    (ANY, early_retries),
+    (ANY, early_resends),
+    // The number of clients also bounds a batch.
+    (&[QUEUED, TRAFFIC, SYNCS], busy_clients),
+    (ANY, short_warm_up),
     (&[OUTAGE], outage_threshold),
     (&[SPEED, TAIL], free_reads),
     (&[SPEED, TAIL, SPACE], compression),
@@ -83,7 +86,8 @@ impl fmt::Display for Note {
 pub(super) fn notes(variants: &Variants, specs: &[RunSpec], metrics: &[&'static str]) -> Vec<Note> {
     let ranked = Ranked { variants, specs, indices: variants.ranked() };
     let note = |(affected, text): &Cause| {
-        let is_affected = |metric: &&str| affected.iter().any(|group| group.contains(metric));
+        let is_affected =
+            |metric: &&str| *affected == ANY || affected.iter().any(|group| group.contains(metric));
         let metrics = Vec::from_iter(metrics.iter().copied().filter(is_affected));
         if metrics.is_empty() || ranked.indices.len() < 2 {
             return None;
@@ -286,13 +290,13 @@ fn busy_clients(ranked: &Ranked<'_>) -> Option<String> {
     })
 }
 
-fn late_election(ranked: &Ranked<'_>) -> Option<String> {
-    let is_late =
-        |variant: &&usize| ranked.variants.facts[**variant].iter().any(|run| run.includes_first_election);
+fn short_warm_up(ranked: &Ranked<'_>) -> Option<String> {
+    let is_unsettled = |run: &RunFacts| run.includes_first_election || run.has_queue_from_start;
+    let is_late = |variant: &&usize| ranked.variants.facts[**variant].iter().any(is_unsettled);
     let names = ranked.variants.names_of(&Vec::from_iter(ranked.indices.iter().filter(is_late).copied()));
     (!names.is_empty()).then(|| {
         format!(
-            "some runs of {} measure the wait for their first leader. Raise `budget.warm-up`.",
+            "some runs of {} have not settled when the warm-up ends. Raise `budget.warm-up`.",
             listed(&names)
         )
     })

@@ -64,14 +64,19 @@ impl Variants {
 
     /// The reason why no variant can be best in a metric. `None` if one can.
     pub fn why_no_winner(&self, metric: usize) -> Option<&'static str> {
-        // A rare late election only adds noise.
-        let waits_for_leader = |variant: &usize| {
-            let runs = &self.facts[*variant];
-            3 * runs.iter().filter(|run| run.includes_first_election).count() > runs.len()
+        // A rare late start only adds noise.
+        let is_common = |is_late: fn(&RunFacts) -> bool| {
+            let mut of_variants = self.ranked().into_iter().map(|variant| &self.facts[variant]);
+            of_variants.any(|runs| 3 * runs.iter().filter(|run| is_late(run)).count() > runs.len())
         };
-        let is_distorted =
-            OF_SERVICE.contains(&METRICS[metric].name) && self.ranked().iter().any(waits_for_leader);
-        let early = is_distorted.then_some("the first election outlasts `budget.warm-up`");
+        let early = if !OF_SERVICE.contains(&METRICS[metric].name) {
+            None
+        } else if is_common(|run| run.includes_first_election) {
+            Some("the first election outlasts `budget.warm-up`")
+        } else {
+            is_common(|run| run.has_queue_from_start)
+                .then_some("a queue from the start-up outlasts `budget.warm-up`")
+        };
         METRICS[metric].why_unranked().or(early)
     }
 
