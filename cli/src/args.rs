@@ -64,7 +64,7 @@ pub(crate) enum Command {
     Run(RunArgs),
     /// Run scenarios with many seeds on all cores
     Sweep(Box<SweepArgs>),
-    /// Search for failures by branching runs at rare states
+    /// Search for failures by aiming faults at rare steps and states
     Hunt(HuntArgs),
     /// Rerun saved failures and compare verdict and digest
     Replay(ReplayArgs),

@@ -1,8 +1,8 @@
 //! The facts on which a pass rests, in words.
 
-use testbed::report::{Basis, BasisFact, RunWarning};
+use testbed::report::{Basis, BasisFact, Depth, RunWarning};
 
-use crate::text::{count, counted, one_line};
+use crate::text::{count, counted, one_line, span};
 use crate::wrap::wrapped;
 
 /// The most names in one list. A folder may hold hundreds of commands.
@@ -29,6 +29,9 @@ pub(crate) fn rows(basis: &Basis) -> Vec<(&'static str, String)> {
         ("not checked", unchecked),
         ("at the end", list(basis, service)),
         ("faults hit", Some(faults(basis))),
+        // The summary of one run lists its faults and its operations.
+        ("outages", outages(basis.depth()).filter(|_| basis.runs() > 1)),
+        ("answered", answers(basis.depth()).filter(|_| basis.runs() > 1)),
     ];
     rows.into_iter().filter_map(|(label, words)| Some((label, words?))).collect()
 }
@@ -87,4 +90,16 @@ fn faults(basis: &Basis) -> String {
         _ if basis.runs() == 1 => "the system".to_owned(),
         runs => format!("the system, in {}", share(runs, basis)),
     }
+}
+
+fn outages(Depth { outages, outage_time, longest_outage, .. }: Depth) -> Option<String> {
+    (outages > 0).then(|| {
+        let mean = outage_time.div_f64(outages as f64);
+        format!("{}, of {} on average and up to {}", count(outages), span(mean), span(longest_outage))
+    })
+}
+
+fn answers(Depth { operations, answered, .. }: Depth) -> Option<String> {
+    let percent = (100 * answered).checked_div(operations)?;
+    Some(format!("{percent} % of {}", counted(operations, "operation")))
 }

@@ -1,6 +1,7 @@
 //! `seedbed hunt`: runs the rounds of a search, and saves what it finds.
 
 mod page;
+mod points;
 mod share;
 mod summary;
 
@@ -70,7 +71,7 @@ pub(crate) struct HuntArgs {
     /// Print the result as JSON
     #[arg(long)]
     json: bool,
-    /// Show the evidence of every finding
+    /// Show the evidence of every finding, and the points that are left
     #[arg(long, short)]
     verbose: bool,
     #[command(flatten)]
@@ -312,7 +313,9 @@ impl HuntResults {
         self.runs += 1;
         *self.runs_of.entry(hunt.scenario().name()).or_default() += 1;
         self.met_bug |= trial.met_bug;
-        if let Verdict::Inconclusive { what } = &trial.verdict {
+        if let Verdict::Inconclusive { what } = &trial.verdict
+            && !trial.is_too_short()
+        {
             self.inconclusive.get_or_insert_with(|| (0, what.clone())).0 += 1;
         }
         let ending = trial.ending();
@@ -344,8 +347,7 @@ impl HuntResults {
         if violation.is_none() && (number > 0 || trial.ending() != Ending::Passed) {
             return Ok(());
         }
-        let mut spec = hunt.spec(number)?;
-        spec.passed_over.clone_from(trial.passed_over());
+        let spec = hunt.spec_of(number, trial)?;
         let mut kept = SavedReplays::default();
         let repeat = repeat(spec.clone(), trial);
         self.difference = self.difference.take().or(repeat.difference);

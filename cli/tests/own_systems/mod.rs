@@ -13,6 +13,7 @@ mod linux;
 mod quotes;
 mod recovery;
 mod refusals;
+mod search;
 mod services;
 mod set_up;
 mod shell_syntax;

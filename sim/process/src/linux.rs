@@ -111,6 +111,15 @@ impl Linux {
         self.0.scheduler.set_poll_slack(slack);
     }
 
+    /// Draws the further random bytes and delays of all threads from the machine's present seed.
+    pub fn redraw(&self) {
+        let source = &mut self.0.node.rng();
+        self.0.random.redraw(source);
+        for thread in self.0.threads.borrow().values() {
+            thread.random.redraw(source);
+        }
+    }
+
     /// See [`WorldSettings::hashed_folders`](sim::config::WorldSettings::hashed_folders). Only the first call counts.
     pub fn order_folders(&self, orders: FolderOrders) {
         self.0.files.orders.get_or_init(|| orders);

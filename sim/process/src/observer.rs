@@ -158,6 +158,10 @@ pub enum Observation<'a> {
     },
     /// An instruction raises a signal, such as `SIGSEGV`, that ends its process.
     Crashes(&'a CodeSite),
+    /// It starts a thread, or maps memory that other processes may write too.
+    SharesMemory,
+    /// A read has missed the page cache, and goes to the node's disk.
+    DiskRead,
 }
 
 /// The end of a process that another guest has started.

@@ -23,6 +23,13 @@ impl RandomStreams {
         Self::new(&mut self.children.borrow_mut())
     }
 
+    /// Draws all further numbers from another source.
+    pub(crate) fn redraw(&self, source: &mut ChaCha8Rng) {
+        for stream in [&self.delays, &self.bytes, &self.children] {
+            stream.replace(ChaCha8Rng::from_rng(source));
+        }
+    }
+
     /// The nanoseconds of a delay.
     pub(crate) fn delay(&self, nanos: Range<u64>) -> u64 {
         self.delays.borrow_mut().random_range(nanos)

@@ -144,6 +144,9 @@ pub struct WorldSettings {
     /// Whether the folders of commands list their names in an order that the seed draws. Without it, names are sorted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub hashed_folders: bool,
+    /// Whether commands draw new random bytes and delays after a branch. Without it, they repeat those of its parent.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub redraws_at_branches: bool,
     /// The Unix time at which the wall clocks of programs start, in seconds. Without it, that is 14 November 2023.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_date: Option<u32>,

@@ -39,6 +39,12 @@ impl SimFile {
         self.inode.borrow().size()
     }
 
+    /// Whether a read of this part would go to the disk, and not to the page cache.
+    pub fn misses_cache(&self, offset: u64, len: usize) -> bool {
+        self.fs.with(|state, node| state.disks[node].reads_directly)
+            || self.inode.borrow().is_cold(offset, len)
+    }
+
     /// How many of `len` bytes at an offset one `write` takes. On Linux, a write that fills the disk is short, and only
     /// the next one fails (write(2)).
     pub fn write_len(&self, offset: u64, len: usize) -> usize {
@@ -180,9 +186,7 @@ impl SimFile {
 impl File for SimFile {
     async fn read_at(&self, offset: u64, mut buf: Vec<u8>) -> (Result<usize, FsError>, Vec<u8>) {
         self.fs.hang_if_dead().await;
-        if self.fs.with(|state, node| state.disks[node].reads_directly)
-            || self.inode.borrow().is_cold(offset, buf.len())
-        {
+        if self.misses_cache(offset, buf.len()) {
             let len = self.inode.borrow().available(offset, buf.len());
             let (start, bytes) = self.span_to_fetch(offset, len);
             let work = DiskOperation::Read { file: self.file(), offset: start, len: bytes };

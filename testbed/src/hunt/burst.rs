@@ -18,6 +18,7 @@ use crate::plan::{
     Trigger, is_of_swarm, swarm_name,
 };
 use crate::planning::branch::FiredScheduleEntry;
+use crate::planning::fit::spread;
 use crate::planning::schedule::{MOMENTS, make_extreme, open, thinned, usual};
 use crate::scenario::fault::SwarmSpec;
 use crate::spec::RunSpec;
@@ -65,13 +66,6 @@ pub(super) struct FaultBurstPlanner<'a> {
     pub(super) at: Time,
     /// The node that has just reached a rare state.
     pub(super) node: Option<NodeId>,
-}
-
-/// A duration between two bounds. Each doubling is about equally likely.
-pub(super) fn spread(min: Duration, max: Duration, rng: &mut ChaCha8Rng) -> Duration {
-    let doublings = (max.as_nanos() / min.as_nanos().max(1)).clamp(2, 1 << 16).ilog2();
-    let most = max / (1 << rng.random_range(0..doublings));
-    Duration::between(if most / 4 < min { min } else { most / 2 }, most, rng)
 }
 
 /// The seeds of a burst's tactics. A trial inherits some from the run that it branches from, and draws others. So

@@ -1,70 +1,70 @@
-//! Hunting: a search for failures that branches where runs reach rare states.
+//! Hunting: a search for failures that learns from its earlier runs, the *trials*.
 //!
-//! ```text
-//! Corpus → a rare state, and the cheapest run to it → Branch + burst of faults → RunSpec → Trial → Corpus
-//! ```
+//! | A trial | learns from | and then |
+//! |---|---|---|
+//! | *strikes* (`strike.rs`) | the points of Linux programs (`sites.rs`) | aims one fault at one point |
+//! | makes a *tour* (`tour.rs`) | the steps of its own run | aims many faults, as the run goes on |
+//! | *branches* (`branch.rs`) | rare states (`corpus.rs`) | draws another seed and a burst of faults from there on |
+//! | tries *places* (`places.rs`) | the lock operations of Linux programs | holds a thread there, and kills its node |
+//! | is *whole* | nothing | runs a seed, as a sweep does |
 //!
-//! This follows Go-Explore (Ecoffet and others, *First return, then explore*, 2021). A run cannot be copied, so a trial
-//! returns to a state by repeating the run that led there. Many trials are therefore short, and have few operations.
-//! `budget.rs` decides how many.
+//! `budget.rs` decides how many trials each kind gets.
 //!
-//! Most branches start at near misses ([`run::coverage`]). A branch reseeds the world and adds faults. It is an entry of
-//! the spec's schedule, so the run replays and shrinks like any other.
-//!
-//! Some trials of commands are no branches. They hold threads at one place after another (`places.rs`).
+//! Branches follow Go-Explore (Ecoffet and others, *First return, then explore*, 2021). A run cannot be copied, so a trial
+//! returns to a state or a point by repeating the run that led there. Its faults and branches are entries of the spec's
+//! schedule, so it replays and shrinks like any other run.
 //!
 //! A hunt goes in rounds. A trial depends only on the hunt's seed, its own number and the trials of earlier rounds.
 //! Cost is counted in events, never in time. So any number of threads or machines comes to the same result.
 
+mod blow;
+mod branch;
 mod budget;
 mod burst;
+mod census;
 mod corpus;
 mod places;
+mod round;
+mod sites;
+mod strike;
+mod tally;
+mod tour;
+mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::time::Duration;
 
-use contract::{Bug, Seed, Time};
+use contract::{Bug, NodeId, Seed, Time};
 use rand::Rng;
-use rand::seq::IndexedRandom;
-use rand_chacha::ChaCha8Rng;
-use run::coverage::{Coverage, Interest, Visit};
+pub use run::coverage::Point;
+use run::coverage::{Coverage, Interest};
 use run::limit::{Ask, Unfinished};
 use run::{RunContext, RunResult, RunSpec};
-use serde::{Deserialize, Serialize};
 use sim::Digest;
-use sim::code::CodePlace;
 use sim::rng::{Keys, Purpose};
 
-use self::budget::{TrialBudget, TrialLength};
-use self::burst::{FaultBurstPlanner, spread};
+use self::blow::BlowPlanner;
+use self::branch::HEALING;
+use self::budget::{TrialBudget, TrialKind};
 use self::corpus::{ParentRun, StateCorpus};
 use self::places::LivePlaces;
-use crate::plan::{Branch, Draw, nano};
-use crate::planning::branch::{due, graft, past, strikes};
+use self::round::TrialPlan;
+use self::sites::SiteBook;
+use self::strike::StruckMoment;
+use self::tour::Tour;
+pub use self::trial::Trial;
+use crate::plan::{AwaitedCall, Kind, Target, is_of_swarm};
+use crate::planning::branch::{FiredScheduleEntry, strikes};
+use crate::planning::fit::least_time;
 use crate::registry::run_spec_within;
-use crate::report::{Basis, Ending, Properties, Verdict};
+use crate::report::{Basis, BasisFact, Ending, Properties, Verdict};
+use crate::scenario::fault::{SwarmFit, SwarmSpec};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
+use crate::spec::ScheduleEntry;
 use crate::usual::{self, Shift, UsualTally};
 
-/// Rounds start small, so that the search learns early. They grow, so that many workers have work.
-const ROUND: Range<u64> = 16..8192;
-/// How many operations arrive in a branch before its faults end, unless the scenario has fewer.
-const OPERATIONS: [f64; 10] = [6.0, 6.0, 8.0, 8.0, 12.0, 12.0, 20.0, 20.0, 50.0, 200.0];
-/// How long a healed cluster runs at least. Damage often shows only when nodes meet again.
-const HEALING: Duration = Duration::from_millis(100);
-/// The share of branches that start afresh, with new tactics in a new world.
-const AFRESH: f64 = 0.15;
-const AFRESH_IF_LONG: f64 = 0.6;
-/// The share of the others that take their tactics to a new world.
-const ELSEWHERE: f64 = 0.15;
-/// The share of short branches that have one long partition in place of a burst.
-const SIEGES: f64 = 0.05;
-/// The share of long branches in which a node restarts on a troubled disk, in place of a burst.
-const RELAPSES: f64 = 0.3;
-/// The share of the other long branches in which nodes also go down as their engines flush.
-const INTERRUPTED_FLUSHES: f64 = 0.5;
+/// A few trials may be too short by chance. If more are, and a quarter of all, the system needs its whole load.
+const SHORT_TRIALS_MAX: u32 = 3;
 
 /// The state of a search in one scenario.
 pub struct Hunt<'a> {
@@ -72,12 +72,17 @@ pub struct Hunt<'a> {
     bug: Option<Bug>,
     keys: Keys,
     corpus: StateCorpus,
+    sites: SiteBook,
     places: LivePlaces,
+    /// The nodes on which threads or processes have shared memory.
+    sharing_nodes: BTreeSet<NodeId>,
+    /// The number of trials that were [too short](Trial::is_too_short).
+    short_trials: u32,
     trials: u64,
     events: u64,
     budget: TrialBudget,
-    /// The length of each trial of the current round.
-    lengths: Vec<TrialLength>,
+    /// The trials of the current round.
+    plans: Vec<TrialPlan>,
     usual: UsualTally,
     properties: Properties,
     basis: Basis,
@@ -88,98 +93,75 @@ pub struct Hunt<'a> {
     digest: Digest,
 }
 
-/// The result of one run of a hunt.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Trial {
-    /// The run's verdict. A run that reached a limit of the machine is inconclusive.
-    pub verdict: Verdict,
-    /// The name of the scenario's known finding that the violation fits.
-    pub known_finding: Option<String>,
-    /// The run's digest.
-    pub digest: Digest,
-    /// Whether this run, or an earlier one of its process, reached the planted bug.
-    pub met_bug: bool,
-    /// `None` in the JSON of versions up to 0.4.0.
-    #[serde(default)]
-    ending: Option<Ending>,
-    events: u64,
-    length: TrialLength,
-    /// The known state at which it branched.
+/// The run of a trial, and how it was drawn.
+#[derive(Clone)]
+struct TrialRun {
+    spec: RunSpec,
+    /// The known state at which it branches.
     origin: Option<u64>,
-    /// Which usual claims hold, if it is a whole run that passed.
-    usual: Vec<bool>,
-    properties: Properties,
-    /// The rare states that it reached.
-    rare: Vec<u64>,
-    /// The lock operations that its threads reached.
-    #[serde(default)]
-    live_locks: BTreeSet<CodePlace>,
-    /// The states that it reached first or more cheaply, and how.
-    gains: Option<(ParentRun, Vec<Visit>)>,
-    /// The facts on which its pass rests.
-    #[serde(default)]
-    basis: Basis,
-    /// See [`RunSpec::passed_over`].
-    #[serde(default)]
-    passed_over: BTreeSet<String>,
-    /// The run that goes beyond its failed assertion.
-    #[serde(default)]
-    sequel: Option<Box<Self>>,
+    /// See [`ParentRun::tactics`].
+    tactics: Vec<u32>,
+    strike: Option<StruckMoment>,
+    tour: Option<Tour>,
 }
 
-impl Trial {
-    /// How the run ended. Its [`verdict`](Self::verdict) derives from this.
-    pub fn ending(&self) -> Ending {
-        self.ending.clone().unwrap_or_else(|| self.verdict.clone().into())
-    }
-
-    /// This trial, and the runs that go beyond each of its failed assertions.
-    pub fn with_sequels(&self) -> impl Iterator<Item = &Self> {
-        std::iter::successors(Some(self), |trial| trial.sequel.as_deref())
-    }
-
-    /// The failed assertions that this run goes beyond. [`Hunt::spec`] gives a run without any.
-    pub fn passed_over(&self) -> &BTreeSet<String> {
-        &self.passed_over
+impl From<RunSpec> for TrialRun {
+    fn from(spec: RunSpec) -> Self {
+        Self { spec, origin: None, tactics: Vec::new(), strike: None, tour: None }
     }
 }
 
 impl<'a> Hunt<'a> {
     /// Begins a hunt.
     pub fn new(scenario: &'a Scenario, bug: Option<Bug>, seed: Seed) -> Self {
-        let (corpus, mut budget, usual) =
-            (StateCorpus::default(), TrialBudget::default(), UsualTally::default());
-        let (keys, lengths) = (Keys::new(seed), budget.next_round(ROUND.start));
-        Self {
+        let mut hunt = Self {
             scenario,
             bug,
-            keys,
-            corpus,
+            keys: Keys::new(seed),
+            corpus: StateCorpus::default(),
+            sites: SiteBook::new(Keys::new(seed).key(Purpose::new("sites"), 0)),
             places: LivePlaces::default(),
+            sharing_nodes: BTreeSet::new(),
+            short_trials: 0,
             trials: 0,
             events: 0,
-            budget,
-            lengths,
-            usual,
+            budget: TrialBudget::default(),
+            plans: Vec::new(),
+            usual: UsualTally::default(),
             properties: Properties::default(),
             basis: Basis::default(),
             passed: 0,
             known_findings: BTreeMap::new(),
             digest: Digest(0),
-        }
+        };
+        hunt.plan_round();
+        hunt
     }
 
     /// The numbers of the current round's trials.
     pub fn round(&self) -> Range<u64> {
-        self.trials..self.trials + self.lengths.len() as u64
+        self.trials..self.trials + self.plans.len() as u64
     }
 
-    /// The run of a trial of the current round.
+    /// The run of a trial of the current round. A tour must run to choose its faults, so [`Hunt::spec_of`] is cheaper.
     ///
     /// # Errors
     /// If the protocol refuses the options that its seed draws.
     pub fn spec(&self, number: u64) -> Result<RunSpec, ScenarioError> {
-        self.draw(number).map(|(spec, ..)| spec)
+        match self.plan_of(number) {
+            TrialPlan::Tour => self.spec_of(number, &self.run(number, &mut || None)?),
+            _ => self.draw(number).map(|run| run.spec),
+        }
+    }
+
+    /// The run that has given a trial of the current round, or one of its sequels.
+    ///
+    /// # Errors
+    /// As [`Hunt::spec`].
+    pub fn spec_of(&self, number: u64, trial: &Trial) -> Result<RunSpec, ScenarioError> {
+        let mut spec = with_aimed_faults(self.draw(number)?.spec, trial);
+        spec.passed_over.clone_from(&trial.passed_over);
+        Ok(spec)
     }
 
     /// Runs a trial of the current round.
@@ -187,101 +169,106 @@ impl<'a> Hunt<'a> {
     /// # Errors
     /// As [`Hunt::spec`].
     pub fn run(&self, number: u64, exceeded: &mut Ask<'_>) -> Result<Trial, ScenarioError> {
-        let (spec, origin, tactics) = self.draw(number)?;
-        Ok(self.run_spec(number, &spec, (origin, tactics), exceeded))
+        Ok(self.run_drawn(self.plan_of(number), &self.draw(number)?, exceeded))
     }
 
-    fn run_spec(
-        &self,
-        number: u64,
-        spec: &RunSpec,
-        (origin, tactics): (Option<u64>, Vec<u32>),
-        exceeded: &mut Ask<'_>,
-    ) -> Trial {
-        let mut trial = Trial {
-            verdict: Verdict::Ok,
-            known_finding: None,
-            digest: Digest(0),
-            met_bug: false,
-            ending: None,
-            events: 0,
-            length: self.length_of(number),
-            origin,
-            usual: Vec::new(),
-            properties: Properties::default(),
-            rare: Vec::new(),
-            live_locks: BTreeSet::new(),
-            gains: None,
-            basis: Basis::default(),
-            passed_over: spec.passed_over.clone(),
-            sequel: None,
-        };
-        if let Err(unfinished) = self.fill(&mut trial, number, spec, tactics.clone(), exceeded) {
+    fn run_drawn(&self, plan: &TrialPlan, drawn: &TrialRun, exceeded: &mut Ask<'_>) -> Trial {
+        let spec = &drawn.spec;
+        let mut trial = Trial::new(plan.kind(), drawn.origin, spec.passed_over.clone());
+        if let Err(unfinished) = self.fill(&mut trial, plan, drawn, exceeded) {
             trial.verdict = Verdict::Inconclusive { what: unfinished.to_string() };
             trial.ending = Some(Ending::Limit(unfinished));
             trial.events = spec.events;
         }
         let beyond = trial.ending.as_ref().and_then(|ending| ending.violation()?.spec_beyond(spec));
-        trial.sequel = beyond.map(|spec| Box::new(self.run_spec(number, &spec, (origin, tactics), exceeded)));
-        Trial { met_bug: self.bug.is_some_and(Bug::was_consulted), ..trial }
+        let sequel = beyond.map(|spec| self.run_drawn(plan, &TrialRun { spec, ..drawn.clone() }, exceeded));
+        Trial { met_bug: self.bug.is_some_and(Bug::was_consulted), sequel: sequel.map(Box::new), ..trial }
     }
 
     fn fill(
         &self,
         trial: &mut Trial,
-        number: u64,
-        spec: &RunSpec,
-        tactics: Vec<u32>,
+        plan: &TrialPlan,
+        drawn: &TrialRun,
         exceeded: &mut Ask<'_>,
     ) -> Result<(), Unfinished> {
-        let interest = match spec.branches().next_back() {
-            Some(branch) => {
-                Interest { within: branch.at..spec.quiet_from, enough: spec.quiet_from + HEALING }
-            }
-            None => Interest { within: Time::ZERO..spec.quiet_from, enough: Time::FAR },
-        };
-        let coverage = Coverage::new(interest);
+        let spec = &drawn.spec;
+        let coverage = Coverage::new(drawn.interest());
+        if let Some(tour) = drawn.tour.clone() {
+            coverage.set_guide(Box::new(move || tour.clone().guide()));
+        }
         let mut context = RunContext::default();
         context.coverage = coverage.clone();
-        let run = run_spec_within(spec, context, exceeded)?;
-        let fired = run.fired_in_spec_time();
-        let RunResult { mut ending, mut report, measurements, guests, basis, .. } = run;
-        trial.basis = basis;
-        let guests = guests.unwrap_or_default();
+        let mut run = run_spec_within(spec, context, exceeded)?;
+        for aimed in coverage.take_aimed() {
+            if let Some(first) = aimed.faults.first().and_then(ScheduleEntry::fault)
+                && run.strikes().any(|fault| fault.name == first.name)
+            {
+                trial.struck_points.push((aimed.point, first.action.kind));
+            }
+            trial.aimed_faults.extend(aimed.faults);
+        }
+        if run.ending == Ending::Passed {
+            self.add_lessons(trial, drawn, &run, &coverage);
+        } else if run.ending.violation().is_some() && (!spec.has_overtime() || drawn.tour.is_some()) {
+            // A replay never stops early, as a run with coverage may. It may also order a tour's simultaneous faults
+            // differently.
+            run = run_spec_within(&with_aimed_faults(spec.clone(), trial), RunContext::default(), exceeded)?;
+        }
+        if let (TrialPlan::Strike(strike), Some(moment)) = (plan, &drawn.strike) {
+            let has_struck = run.strikes().any(|fault| fault.name == moment.name);
+            trial.is_too_short = moment.is_cut && matches!(run.ending, Ending::Undecided(_));
+            trial.struck_points.extend(
+                (has_struck && !trial.is_too_short).then(|| (strike.point.clone(), strike.blow.kind())),
+            );
+        }
+        let known = KnownFinding::of_run(self.scenario.known_findings(), &run);
+        trial.known_finding = known.map(|finding| finding.name.clone());
+        let guests = run.guests.unwrap_or_default();
         trial.properties = guests.properties;
         trial.live_locks = guests.live_locks;
-        let mut visits = coverage.take();
-        // A branch could not repeat a trial of places, because its scenario lacks those. Nor is that a usual run.
-        if ending == Ending::Passed && !self.tries_places(number) {
-            if trial.length == TrialLength::Whole {
-                trial.usual = usual::judge(self.scenario.usual(), &measurements);
-            }
-            trial.rare =
-                visits.iter().map(|visit| visit.state).filter(|state| self.corpus.is_rare(*state)).collect();
-            visits.retain(|visit| self.corpus.gains(visit));
-            trial.gains = (!visits.is_empty()).then(|| {
-                (ParentRun { seed: spec.seed, strikes: strikes(&fired, spec.branches()), tactics }, visits)
-            });
-        } else if ending.violation().is_some() {
-            // This run collected coverage, so it may have stopped early. A replay never collects coverage. Run again
-            // without coverage to get the verdict that a replay will give.
-            let run = run_spec_within(spec, RunContext::default(), exceeded)?;
-            let known = KnownFinding::of_run(self.scenario.known_findings(), &run);
-            trial.known_finding = known.map(|finding| finding.name.clone());
-            ending = run.ending;
-            report = run.report;
-        }
-        trial.ending = Some(ending);
-        trial.verdict = report.verdict;
-        trial.digest = report.digest;
-        trial.events = report.world.events;
+        trial.sharing_nodes = guests.sharing_nodes;
+        trial.basis = run.basis;
+        trial.ending = Some(run.ending);
+        trial.verdict = run.report.verdict;
+        trial.digest = run.report.digest;
+        trial.events = run.report.world.events;
         Ok(())
+    }
+
+    /// Adds the states and the points of a run that has passed.
+    fn add_lessons(&self, trial: &mut Trial, drawn: &TrialRun, run: &RunResult, coverage: &Coverage) {
+        let TrialRun { spec, tactics, .. } = drawn;
+        // A later trial could not repeat this one, because its scenario lacks the places.
+        if trial.kind == TrialKind::Places {
+            return;
+        }
+        if trial.kind == TrialKind::Whole {
+            trial.usual = usual::judge(self.scenario.usual(), &run.measurements);
+        }
+        let parent = || {
+            let mut strikes = strikes(&run.fired_in_spec_time(), spec.branches());
+            strikes.iter_mut().for_each(|strike| keep_aim(strike, spec));
+            ParentRun { seed: spec.seed, strikes, tactics: tactics.clone() }
+        };
+        let mut visits = coverage.take();
+        trial.rare =
+            visits.iter().map(|visit| visit.state).filter(|state| self.corpus.is_rare(*state)).collect();
+        visits.retain(|visit| self.corpus.gains(visit));
+        trial.gains = (!visits.is_empty()).then(|| (parent(), visits));
+        let points = coverage.take_points();
+        // A strike repeats only faults, so it could not follow a branch.
+        if !points.is_empty() && spec.branches().next().is_none() {
+            trial.points = Some((parent(), points));
+        }
     }
 
     /// Ends the round. `trials` are its results in order, or the first of them.
     pub fn learn(&mut self, trials: Vec<Trial>) {
-        self.places
-            .learn(trials.len() as u64, trials.iter().flat_map(|trial| trial.live_locks.iter().cloned()));
+        let of_places = trials.iter().filter(|trial| trial.kind == TrialKind::Places).count();
+        self.places.learn(of_places, trials.iter().flat_map(|trial| trial.live_locks.iter().cloned()));
+        let planner = self.scenario.swarm.as_ref().zip(trials.iter().find_map(|it| it.points.as_ref()));
+        let planner = planner.and_then(|(swarm, (parent, _))| self.planner(swarm, parent.seed).ok());
         for trial in trials {
             self.trials += 1;
             self.events += trial.events;
@@ -295,18 +282,20 @@ impl<'a> Hunt<'a> {
             if let Some(name) = trial.known_finding {
                 *self.known_findings.entry(name).or_default() += 1;
             }
+            self.short_trials += u32::from(trial.is_too_short);
+            self.sharing_nodes.extend(trial.sharing_nodes);
+            if let Some(((parent, points), planner)) = trial.points.zip(planner.as_ref()) {
+                self.sites.learn(parent, points, planner);
+            }
+            trial.struck_points.iter().for_each(|(point, kind)| self.sites.note_struck(point, *kind));
             trial.origin.into_iter().for_each(|state| self.corpus.tried(state));
             let known = self.corpus.len();
             trial.gains.into_iter().for_each(|(trunk, visits)| self.corpus.add(trunk, &visits));
             self.corpus.count(&trial.rare);
-            self.budget.add(trial.length, trial.events, self.corpus.len() - known);
+            self.budget.add(trial.kind, trial.events, self.corpus.len() - known);
         }
         self.corpus.weigh();
-        self.lengths = self.budget.next_round((self.trials / 8).clamp(ROUND.start, ROUND.end));
-        // Only whole runs can prove or refute a shift. The budget repays the branches afterwards.
-        if self.usual.is_suspicious(self.scenario.usual()) {
-            self.lengths.fill(TrialLength::Whole);
-        }
+        self.plan_round();
     }
 
     /// The scenario's [usual claims](Scenario::usual) that have held in clearly fewer of the whole runs.
@@ -345,6 +334,11 @@ impl<'a> Hunt<'a> {
         self.corpus.len()
     }
 
+    /// The points of Linux programs that the scenario's faults can strike, and whether one has.
+    pub fn points(&self) -> impl Iterator<Item = (&Point, bool)> {
+        self.sites.points()
+    }
+
     /// The events of all trials.
     pub fn events(&self) -> u64 {
         self.events
@@ -356,99 +350,119 @@ impl<'a> Hunt<'a> {
     }
 
     /// A number outside the current round wraps around.
-    fn length_of(&self, number: u64) -> TrialLength {
-        self.lengths[(number.wrapping_sub(self.trials) % self.lengths.len() as u64) as usize]
+    fn plan_of(&self, number: u64) -> &TrialPlan {
+        &self.plans[(number.wrapping_sub(self.trials) % self.plans.len() as u64) as usize]
     }
 
-    fn tries_places(&self, number: u64) -> bool {
-        let position = number.saturating_sub(self.trials);
-        self.scenario.swarm.as_ref().is_some_and(|swarm| places::is_due(swarm, position))
+    fn planner(&self, swarm: &SwarmSpec, seed: Seed) -> Result<BlowPlanner, ScenarioError> {
+        Ok(BlowPlanner::new(swarm, self.scenario.spec(seed, self.bug)?))
     }
 
-    fn draw(&self, number: u64) -> Result<(RunSpec, Option<u64>, Vec<u32>), ScenarioError> {
+    fn draw(&self, number: u64) -> Result<TrialRun, ScenarioError> {
         let rng = &mut self.keys.stream(Purpose::new("hunt"), number);
-        let fresh =
-            ParentRun { seed: Seed(rng.random::<u32>().into()), strikes: Vec::new(), tactics: Vec::new() };
-        if self.tries_places(number) {
-            let spec = self.scenario.spec(fresh.seed, self.bug)?;
-            return Ok((self.places.trial(spec, number.saturating_sub(self.trials), rng), None, Vec::new()));
-        }
-        let length = self.length_of(number);
-        if length == TrialLength::Whole {
-            return Ok((self.scenario.spec(fresh.seed, self.bug)?, None, Vec::new()));
-        }
-        // The corpus favours cheap runs, and so small clusters and few writes. A long branch needs other worlds too.
-        let afresh = if length == TrialLength::Long { AFRESH_IF_LONG } else { AFRESH };
-        let picked = self.corpus.pick(rng).filter(|_| !rng.random_bool(afresh));
-        let tactics = burst::tactics(picked.map_or(&[], |(trunk, _)| &trunk.tactics), rng);
-        let (trunk, visit) = match picked {
-            Some((trunk, visit)) if !rng.random_bool(ELSEWHERE) => (trunk, Some(visit)),
-            // Start from a new seed, which draws a new cluster configuration. The new run still uses the fault patterns
-            // in `tactics`.
-            _ => (&fresh, None),
+        let seed = Seed(rng.random::<u32>().into());
+        let swarm = || self.scenario.swarm.as_ref().expect("only a swarm allows strikes and places");
+        let mut run: TrialRun = match self.plan_of(number) {
+            // The strikes cover the calm runs of Linux programs. A storm costs less, and has more chances.
+            TrialPlan::Whole if self.scenario.swarm.as_ref().is_some_and(|it| it.fit != SwarmFit::None) => {
+                let other = self.scenario.spec(Seed(rng.random::<u32>().into()), self.bug)?;
+                let spacing = |spec: &RunSpec| spec.until.0 / (spec.schedule.len() as u64 + 1);
+                std::cmp::min_by_key(self.scenario.spec(seed, self.bug)?, other, spacing).into()
+            }
+            TrialPlan::Whole => self.scenario.spec(seed, self.bug)?.into(),
+            TrialPlan::Branch { is_long } => self.draw_branch(
+                &ParentRun { seed, strikes: Vec::new(), tactics: Vec::new() },
+                *is_long,
+                rng,
+            )?,
+            TrialPlan::Places(turn) => {
+                let may_stall = |node: &NodeId| self.may_stall(*node);
+                self.places.trial(self.scenario.spec(seed, self.bug)?, *turn, may_stall, rng).into()
+            }
+            TrialPlan::Survey => self.planner(swarm(), short_seed(swarm(), seed, rng))?.spec.into(),
+            TrialPlan::Tour => {
+                let planner = self.planner(swarm(), short_seed(swarm(), seed, rng))?;
+                let spec = planner.spec.clone();
+                TrialRun {
+                    tour: Some(Tour::new(planner, self.sites.tally.itinerary(rng), rng.clone())),
+                    ..spec.into()
+                }
+            }
+            TrialPlan::Strike(strike) => {
+                let planner = self.planner(swarm(), strike.parent.seed)?;
+                let (spec, moment) = planner.strike(strike, self.may_cut_load(), rng);
+                // Its parent's stalls must stay as they were.
+                return Ok(TrialRun { strike: Some(moment), ..spec.into() });
+            }
         };
-        let spec = self.branch((trunk, visit), length == TrialLength::Long, &tactics, rng)?;
-        Ok((spec, visit.map(|visit| visit.state), tactics))
+        run.spec.schedule.retain(|entry| {
+            let stall = entry.fault().filter(|it| it.action.kind == Kind::ThreadStall && is_of_swarm(it));
+            let may_stall =
+                |target: &Target| target.node().map_or(self.may_stall_any(), |node| self.may_stall(node));
+            stall.is_none_or(|stall| stall.action.aim.targets().iter().any(may_stall))
+        });
+        Ok(run)
     }
 
-    fn branch(
-        &self,
-        (trunk, visit): (&ParentRun, Option<&Visit>),
-        is_long: bool,
-        tactics: &[u32],
-        rng: &mut ChaCha8Rng,
-    ) -> Result<RunSpec, ScenarioError> {
-        let mut spec = self.scenario.spec(trunk.seed, self.bug)?;
-        // `visit.at` is when the parent run reached the chosen state. Randomly add 1 ns, so that the branch point falls
-        // either before or after any fault that fires at that instant.
-        let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));
-        let (whole, tail) = (spec.quiet_from.since(Time::ZERO), spec.until.since(spec.quiet_from));
-        let swarm = self.scenario.swarm.as_ref();
-        let siege = swarm.filter(|_| !is_long && rng.random_bool(SIEGES));
-        let is_relapse = swarm.is_some() && is_long && rng.random_bool(RELAPSES);
-        // Choose how long to inject faults. A run from a new seed needs a long time to reach a rare state. A run that
-        // branches at a rare state is already there, so a short time is enough.
-        let length = match (siege, visit) {
-            (Some(swarm), _) => swarm.lasts.max(),
-            (None, _) if is_long => spread(whole / 4, whole, rng),
-            (None, Some(_)) => spread(whole / 16, whole / 3, rng),
-            (None, None) => spread(whole / 8, whole, rng),
-        };
-        spec.quiet_from = spec.quiet_from.min(at + length);
-        spec.until = spec.until.min(spec.quiet_from + tail.max(3 * HEALING));
-        // The scenario's expectations assume a full-length run. This run is shorter, so do not check them.
-        spec.expectations.clear();
-        let mut past = past(&trunk.strikes, at);
-        let mut branch = Branch { at, seed: Seed(rng.random::<u32>().into()), pace: 1.0 };
-        let mut future = self.scenario.future(&spec, &past, branch, None);
-        if let Some(swarm) = swarm {
-            let burst =
-                FaultBurstPlanner { swarm, spec: &spec, at, node: visit.and_then(|visit| visit.node) };
-            let mut faults = match siege {
-                Some(_) => burst.siege(&mut past, rng),
-                None if is_relapse => burst.relapse(&mut past, rng),
-                None => burst.draw(tactics, &mut past, rng),
-            };
-            if is_long && !is_relapse && rng.random_bool(INTERRUPTED_FLUSHES) {
-                faults.extend(burst.interrupted_flushes(rng));
-            }
-            future.extend(faults.into_iter().map(Into::into));
+    /// Stalls are expensive, and can show a race only where memory is shared. A scenario that lists them knows better.
+    fn may_stall(&self, node: NodeId) -> bool {
+        self.lists_kinds() || self.sharing_nodes.contains(&node)
+    }
+
+    fn may_stall_any(&self) -> bool {
+        self.lists_kinds() || !self.sharing_nodes.is_empty()
+    }
+
+    fn lists_kinds(&self) -> bool {
+        self.scenario.swarm.as_ref().is_some_and(|swarm| !swarm.has_default_kinds)
+    }
+
+    /// Whether a strike's load may end soon after its faults.
+    fn may_cut_load(&self) -> bool {
+        // The final check may count on the end of a command that has always ended by itself.
+        let test = self.scenario.commands().and_then(|commands| commands.test.as_ref());
+        let awaits_test = test.is_some_and(|test| !test.run.is_empty() && !test.repeats);
+        let mut facts = self.basis.facts();
+        let is_endless =
+            facts.any(|(fact, runs)| matches!(fact, BasisFact::Stopped(_)) && runs == self.basis.runs());
+        let is_slow = self.short_trials > SHORT_TRIALS_MAX && u64::from(self.short_trials) * 4 > self.trials;
+        (is_endless || !awaits_test) && !is_slow
+    }
+}
+
+impl TrialRun {
+    fn interest(&self) -> Interest {
+        let RunSpec { quiet_from, .. } = self.spec;
+        match (self.spec.branches().next_back(), &self.strike) {
+            (Some(branch), _) => Interest { within: branch.at..quiet_from, enough: quiet_from + HEALING },
+            (None, Some(strike)) => Interest { within: Time(strike.at.0 + 1)..quiet_from, enough: Time::FAR },
+            (None, None) => Interest { within: Time::ZERO..quiet_from, enough: Time::FAR },
         }
-        // A lower rate of requests makes a short branch cheap.
-        if !is_long {
-            let rate: f64 = spec.workloads.iter().map(|workload| workload.rate).sum();
-            let operations = OPERATIONS.choose(rng).expect("OPERATIONS is not empty");
-            branch.pace =
-                nano((operations / (rate * spec.quiet_from.since(at).as_secs_f64())).clamp(1e-6, 1.0));
-        }
-        // No fault may be active after `quiet_from`. The fault injector ends its own faults at that time. It does not
-        // end the faults that a user's program injects by calling `chance`, so cap their durations here.
-        let quiet_from = spec.quiet_from;
-        for point in spec.faults_mut() {
-            let left = quiet_from.since(due(point));
-            point.action.lasts = point.action.lasts.as_ref().map(|lasts| Draw::Fixed(lasts.max().min(left)));
-        }
-        Ok(graft(spec, past, branch, future))
+    }
+}
+
+/// A seed whose run has the usual length. A long run would make each of its strikes expensive.
+fn short_seed(swarm: &SwarmSpec, mut seed: Seed, rng: &mut impl Rng) -> Seed {
+    while !least_time(swarm, seed).is_zero() {
+        seed = Seed(rng.random::<u32>().into());
+    }
+    seed
+}
+
+fn with_aimed_faults(mut spec: RunSpec, trial: &Trial) -> RunSpec {
+    if !trial.aimed_faults.is_empty() {
+        spec.schedule.extend_from_slice(&trial.aimed_faults);
+        spec.sort_schedule();
+    }
+    spec
+}
+
+/// Lets a fault that was aimed at the next call wait for it again. It then still meets that call after shrinking.
+fn keep_aim(strike: &mut FiredScheduleEntry, spec: &RunSpec) {
+    let name = strike.entry.fault().filter(|fault| is_of_swarm(fault)).map(|fault| &fault.name);
+    let is_aimed = |entry: &&ScheduleEntry| matches!(entry, ScheduleEntry::BeforeCall { call: AwaitedCall::Next(_), fault } if Some(&fault.name) == name);
+    if let Some(aimed) = spec.schedule.iter().find(is_aimed) {
+        strike.entry = aimed.clone();
     }
 }
 

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use contract::Time;
+use contract::{NodeId, Time};
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use sim::code::CodePlace;
@@ -17,8 +17,6 @@ use crate::planning::CORES_FOR_STALLS;
 use crate::scenario::fault::SwarmSpec;
 use crate::spec::{Exposure, RunSpec, StallPlaces};
 
-/// One trial in this many tries places.
-const EVERY: u64 = 4;
 /// A trial tries this many places, each in its own part of the load.
 const PLACES_PER_TRIAL: u32 = 4;
 const DOWNTIME: Duration = Duration::from_millis(100);
@@ -32,36 +30,43 @@ pub(super) struct LivePlaces {
     turn: usize,
 }
 
-/// Whether the trial at this position of its round tries places. The swarm must allow both a stall and a kill.
-pub(super) fn is_due(swarm: &SwarmSpec, position: u64) -> bool {
+/// Whether a swarm allows both a stall and a kill.
+pub(super) fn are_allowed(swarm: &SwarmSpec) -> bool {
     let has = |kind| swarm.kinds.contains(&kind);
     let is_allowed = has(Kind::StallKill) || has(Kind::ThreadStall) && has(Kind::Kill);
-    is_allowed && swarm.on.max().0 > 0.0 && position % EVERY == EVERY - 1
+    is_allowed && swarm.on.max().0 > 0.0
 }
 
 impl LivePlaces {
-    /// Ends a round that had this many trials, and has reached these places.
-    pub(super) fn learn(&mut self, trials: u64, reached: impl IntoIterator<Item = CodePlace>) {
-        self.turn = self.index(trials / EVERY, 0).unwrap_or(0);
+    /// Ends a round that had this many such trials, and has reached these places.
+    pub(super) fn learn(&mut self, trials: usize, reached: impl IntoIterator<Item = CodePlace>) {
+        self.turn = self.index(trials, 0).unwrap_or(0);
         self.queue.extend(reached.into_iter().filter(|place| self.known.insert(place.clone())));
     }
 
-    fn index(&self, trial: u64, part: u32) -> Option<usize> {
-        (self.turn + trial as usize * PLACES_PER_TRIAL as usize + part as usize).checked_rem(self.queue.len())
+    fn index(&self, trial: usize, part: u32) -> Option<usize> {
+        (self.turn + trial * PLACES_PER_TRIAL as usize + part as usize).checked_rem(self.queue.len())
     }
 
-    /// Replaces a spec's swarm. `position` is that of the trial in its round.
-    pub(super) fn trial(&self, mut spec: RunSpec, position: u64, rng: &mut ChaCha8Rng) -> RunSpec {
+    /// Replaces a spec's swarm. `turn` counts such trials in the round.
+    pub(super) fn trial(
+        &self,
+        mut spec: RunSpec,
+        turn: usize,
+        may_stall: impl Fn(&NodeId) -> bool,
+        rng: &mut ChaCha8Rng,
+    ) -> RunSpec {
         spec.schedule.retain(|entry| !entry.fault().is_some_and(is_of_swarm));
         spec.settings.guest_cores.get_or_insert(CORES_FOR_STALLS);
-        let nodes = Exposure::of(&spec).candidates(&swarm_name(Kind::StallKill), Kind::StallKill);
+        let mut nodes = Exposure::of(&spec).candidates(&swarm_name(Kind::StallKill), Kind::StallKill);
+        nodes.retain(may_stall);
         let period = spec.quiet_from.since(Time::ZERO) / (PLACES_PER_TRIAL + 1);
         for part in 0..PLACES_PER_TRIAL {
             let Some(&node) = nodes.choose(rng) else { break };
             // No scenario can give a fault a name with a space.
             let name = format!("place {}", part + 1);
             // Until a place is known, the fault looks for one itself, and so reveals others.
-            if let Some(index) = self.index(position / EVERY, part) {
+            if let Some(index) = self.index(turn, part) {
                 spec.set_stall_places(&name, StallPlaces::Held(self.queue[index].clone()));
             }
             let hold = Kind::StallKill.usual()[&Measure::By].draw(rng).min(period.as_secs_f64() / 2.0);
@@ -95,9 +100,9 @@ mod tests {
         };
         let mut live = LivePlaces::default();
         assert_eq!(round(&live), [0; 0]);
-        live.learn(2 * EVERY, places(0..10));
+        live.learn(2, places(0..10));
         assert_eq!(round(&live), [0, 1, 2, 3, 4, 5, 6, 7]);
-        live.learn(2 * EVERY, places(5..13));
+        live.learn(2, places(5..13));
         assert_eq!(round(&live), [8, 9, 10, 11, 12, 0, 1, 2]);
     }
 }

@@ -72,6 +72,9 @@ pub(crate) fn graft(
     branch: Branch,
     future: Vec<ScheduleEntry>,
 ) -> RunSpec {
+    // An older replay lacks the setting. Its own branches must stay as they were.
+    let is_first = past.iter().all(|strike| strike.entry.branch().is_none());
+    spec.settings.redraws_at_branches |= is_first && spec.system.commands.is_some();
     spec.schedule.retain(is_fault_point);
     spec.schedule.extend(past.into_iter().map(|strike| strike.entry));
     spec.schedule.push(branch.into());

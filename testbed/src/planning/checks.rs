@@ -1,5 +1,7 @@
 //! Draws the checks of a run.
 
+use std::time::Duration;
+
 use contract::Time;
 use run::audit::AuditCheck;
 use run::cost::COSTS;
@@ -10,9 +12,12 @@ use crate::measure::Expectation;
 use crate::plan::{Core, Liveness, Sometimes};
 use crate::programs::SetupSummary;
 use crate::registry::{self, STABILITY};
-use crate::scenario::Scenario;
-use crate::spec::{ReadBackSpec, RecoverySpec, SystemSpec};
+use crate::scenario::{Scenario, maelstrom};
+use crate::spec::{CommandSpec, ReadBackSpec, RecoverySpec, SystemSpec};
 use crate::usual::UsualClaim;
+
+/// The default of `check.liveness.ends-after` for Linux programs. A process that has just restarted must live as long.
+const TAIL_MIN: Duration = Duration::from_secs(1);
 
 impl Scenario {
     /// Gives a property that must hold eventually its time without faults. Demands no answers of a system without clients.
@@ -49,6 +54,17 @@ impl Scenario {
                 given.ends_after.as_ref().map(|time| choices.make("check.liveness.ends-after", time));
             recovery.catch_up = given.catch_up;
             recovery.space = given.space.as_ref().map(|space| choices.make("check.liveness.space", space).0);
+        }
+        // A test ends its own load. Maelstrom's checks and equal states need the whole tail.
+        let has_plain_clients = |commands: &CommandSpec| {
+            commands.test.is_none() && !commands.output.converges && !maelstrom::is_spoken(&self.file)
+        };
+        if self.file.check.liveness.is_some()
+            && self.has_clients()
+            && self.commands().is_some_and(has_plain_clients)
+        {
+            recovery.ends_load = true;
+            recovery.ends_after.get_or_insert(TAIL_MIN);
         }
         let has_services = self.commands().is_some_and(|it| it.fixed_nodes().is_some());
         recovery.stays_up = has_services;

@@ -7,6 +7,7 @@ pub(crate) mod branch;
 mod checks;
 mod engine;
 mod first_leader;
+pub(crate) mod fit;
 mod maelstrom;
 pub(crate) mod schedule;
 mod workloads;
@@ -99,7 +100,10 @@ impl Scenario {
         registry::check_system(&system, Some(voters))
             .map_err(|message| self.error_at(&cluster.options.0.span, &message))?;
         self.vary(&mut system, voters, choices);
-        let until = Time::ZERO + choices.make("budget.time", &file.budget.time.value);
+        let usual_time = choices.make("budget.time", &file.budget.time.value);
+        let time =
+            self.swarm.as_ref().map_or(usual_time, |swarm| fit::least_time(swarm, seed).max(usual_time));
+        let until = Time::ZERO + time;
         let setup = registry::summary(&system);
         let liveness = self.adapted_liveness(self.liveness(choices), &system, setup.as_ref(), until);
         let tail = liveness.map_or(Duration::ZERO, |liveness| liveness.after_heal);
@@ -165,6 +169,7 @@ impl Scenario {
             spec.settings.ext4 = self.persistence(choices) == Some(EXT4_ORDERED);
             spec.settings.sparse_files = true;
             spec.settings.hashed_folders = true;
+            spec.settings.redraws_at_branches = true;
             let cores = file.cpu.cores.as_ref().map(|given| choices.make("cpu.cores", &given.value));
             spec.settings.guest_cores = cores.and_then(NonZeroU16::new);
             let memory = file.cpu.memory.as_ref().map(|given| choices.make("cpu.memory", &given.value).0);
@@ -205,7 +210,8 @@ impl Scenario {
         spec.fault_details.clone_from(&self.fault_details);
         spec.expectations = self.expectations(choices, until);
         spec.quiet_from = quiet_from;
-        spec.events = choices.make("budget.events", &file.budget.events.value);
+        let stretch = time.as_nanos().div_ceil(usual_time.as_nanos()) as u64;
+        spec.events = choices.make("budget.events", &file.budget.events.value).saturating_mul(stretch);
         let versions = registry::versions(&spec.system);
         let mut upgrades = self.faults.iter().filter(|fault| fault.action.kind == Kind::Upgrade);
         if let (1, Some(fault)) = (versions, upgrades.next()) {

@@ -5,6 +5,7 @@
 //! default ranges.
 
 use std::collections::BTreeSet;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use contract::{NodeId, Time};
@@ -18,7 +19,7 @@ use crate::plan::{
     Shape, Target, Targets, Trigger, swarm_name,
 };
 use crate::registry;
-use crate::scenario::fault::{FaultSpec, FaultTiming, SwarmSpec};
+use crate::scenario::fault::{FaultSpec, FaultTiming, SwarmFit, SwarmSpec};
 use crate::scenario::fault_details::SwarmOperator;
 use crate::spec::{Exposure, RunSpec, ScheduleEntry, SystemSpec};
 
@@ -36,6 +37,10 @@ pub(crate) const MOMENTS: [Event; 5] = [
 
 /// The kinds of faults that `swarm.before-calls` lets wait for a system call.
 const BEFORE_CALLS: [Kind; 5] = [Kind::Crash, Kind::Kill, Kind::IoError, Kind::SyncError, Kind::NoSpace];
+
+/// The share of those that count calls, and the range of the count's size in bits.
+const COUNTING: f64 = 1.0 / 3.0;
+const COUNT_BITS: RangeInclusive<u32> = 3..=10;
 
 /// The kinds of faults that `swarm.after-steps` lets wait for a step.
 const AFTER_STEPS: [Kind; 5] = [Kind::Crash, Kind::Kill, Kind::Wipe, Kind::Pause, Kind::Partition];
@@ -62,11 +67,11 @@ impl Visibility {
 
 /// The inputs for planning faults.
 pub(super) struct FaultPlanner<'a> {
-    choices: RandomStreams,
-    nodes: u16,
+    pub(super) choices: RandomStreams,
+    pub(super) nodes: u16,
     zones: &'a [Vec<NodeId>],
     exposure: Exposure,
-    quiet_from: Time,
+    pub(super) quiet_from: Time,
     /// How many versions of their program nodes can run.
     versions: usize,
     visibility: Visibility,
@@ -83,6 +88,15 @@ impl<'a> FaultPlanner<'a> {
             versions: registry::versions(&spec.system),
             visibility: Visibility::of(&spec.system),
         }
+    }
+
+    /// The nodes that a swarm's faults of this kind may strike.
+    pub(super) fn candidates(&self, kind: Kind) -> Vec<NodeId> {
+        self.exposure.candidates(&swarm_name(kind), kind)
+    }
+
+    pub(super) fn knows_leader(&self) -> bool {
+        self.visibility != Visibility::None
     }
 
     pub(super) fn plan(&self, specs: &[FaultSpec], swarm: Option<&SwarmSpec>) -> Vec<ScheduleEntry> {
@@ -144,7 +158,14 @@ impl<'a> FaultPlanner<'a> {
     }
 
     /// The occurrence of a fault at a moment; none once the quiet tail has begun.
-    fn timed(&self, of: &str, spec: &Action, name: String, at: Time, number: u64) -> Option<PlannedFault> {
+    pub(super) fn timed(
+        &self,
+        of: &str,
+        spec: &Action,
+        name: String,
+        at: Time,
+        number: u64,
+    ) -> Option<PlannedFault> {
         if at >= self.quiet_from {
             return None;
         }
@@ -179,7 +200,7 @@ impl<'a> FaultPlanner<'a> {
         let (mut faults, mut waiting) = (Vec::new(), Vec::new());
         let strikes = |kind: &&Kind| match kind {
             Kind::Chance | Kind::Operator => false,
-            _ if self.exposure.candidates(&swarm_name(**kind), **kind).is_empty() => false,
+            _ if self.candidates(**kind).is_empty() => false,
             Kind::Upgrade => self.versions > 1,
             // Nobody passes an operator's request to a command.
             _ => self.visibility == Visibility::Full || !kind.is_request(),
@@ -191,7 +212,7 @@ impl<'a> FaultPlanner<'a> {
                 continue;
             }
             let is_extreme = stream("extreme", 0).random_bool(extremes);
-            if self.visibility != Visibility::None && stream("state-aware", 0).random_bool(STATE_AWARE) {
+            if self.knows_leader() && stream("state-aware", 0).random_bool(STATE_AWARE) {
                 faults.extend(self.state_aware(*kind, &name, spec));
                 continue;
             }
@@ -209,7 +230,7 @@ impl<'a> FaultPlanner<'a> {
                 if strikes_several {
                     aim_at_several(&mut action);
                 }
-                if self.visibility == Visibility::None {
+                if !self.knows_leader() {
                     aim_at_anyone(&mut action.aim);
                 }
                 let waits =
@@ -228,7 +249,8 @@ impl<'a> FaultPlanner<'a> {
                     number,
                 ) {
                     Some(fault) if waits => {
-                        waiting.push(ScheduleEntry::BeforeCall { call: AwaitedCall::Rare, fault })
+                        let call = awaited_call(spec, &mut stream("call", number));
+                        waiting.push(ScheduleEntry::BeforeCall { call, fault });
                     }
                     Some(fault) if awaits_step => waiting.push(ScheduleEntry::AfterStep(fault)),
                     Some(fault) if strikes_several => {
@@ -240,7 +262,9 @@ impl<'a> FaultPlanner<'a> {
                 }
             }
         }
-        let mut faults = thinned(faults, Vec::new(), at_once);
+        let mut entries =
+            Vec::from_iter(thinned(faults, Vec::new(), at_once).into_iter().map(ScheduleEntry::from));
+        let mut faults = Vec::new();
         for operator in spec.operators.iter().filter(|_| spec.kinds.contains(&Kind::Operator)) {
             faults.extend(self.operations(operator, spec, on));
         }
@@ -249,7 +273,11 @@ impl<'a> FaultPlanner<'a> {
         if on > 0.0 && spec.kinds.contains(&Kind::Chance) {
             faults.push(PlannedFault::all_points(self.quiet_from));
         }
-        faults.into_iter().map(ScheduleEntry::from).chain(waiting).collect()
+        if spec.fit != SwarmFit::None {
+            entries.append(&mut waiting);
+            self.fit(spec, at_once, &mut entries);
+        }
+        entries.into_iter().chain(faults.into_iter().map(ScheduleEntry::from)).chain(waiting).collect()
     }
 
     /// Keeps one node of a partition's minority away for as long again. It may then catch up from a node that has lagged.
@@ -328,8 +356,17 @@ pub(crate) fn usual(kind: Kind, lasts: &Draw<Duration>, state_aware: bool, rng: 
     action
 }
 
+/// A rare step always springs a trap soon if a burst has many names. So some faults count calls instead.
+fn awaited_call(swarm: &SwarmSpec, rng: &mut ChaCha8Rng) -> AwaitedCall {
+    if swarm.fit == SwarmFit::None || !rng.random_bool(COUNTING) {
+        return AwaitedCall::Rare;
+    }
+    let most = 1 << rng.random_range(COUNT_BITS);
+    AwaitedCall::After(rng.random_range(0..most))
+}
+
 /// Makes a disk error certain and short, so that it fails the call for which it has waited, and few others.
-fn fail_the_call(action: &mut Action) {
+pub(crate) fn fail_the_call(action: &mut Action) {
     let (measure, value) = match action.kind {
         Kind::IoError | Kind::SyncError => (Measure::Share, Draw::Fixed(1.0)),
         // A write that finds a little space is short, and leaves part of a record.

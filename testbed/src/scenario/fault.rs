@@ -68,6 +68,20 @@ pub(crate) struct SwarmSpec {
     pub(crate) extreme: Draw<Proportion>,
     pub(crate) before_calls: Draw<Proportion>,
     pub(crate) after_steps: Draw<Proportion>,
+    /// Whether the scenario leaves the kinds open.
+    pub(crate) has_default_kinds: bool,
+    pub(crate) fit: SwarmFit,
+}
+
+/// How far Seedbed fits a swarm to Linux programs. See `planning/fit.rs`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum SwarmFit {
+    /// The scenario sets the faults' times or lengths, turns the swarm off, or has no Linux programs.
+    None,
+    /// Seedbed chooses those.
+    Faults,
+    /// It also chooses the length of each run.
+    Runs,
 }
 
 /// Returns the valid faults, and reports errors for the others.
@@ -449,6 +463,8 @@ pub(super) fn check_swarm(
         extreme: swarm.extreme.0.clone(),
         before_calls: swarm.before_calls.value.0.clone(),
         after_steps: swarm.after_steps.value.0.clone(),
+        has_default_kinds: swarm.kinds.is_none(),
+        fit: SwarmFit::None,
     })
 }
 

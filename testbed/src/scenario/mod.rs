@@ -278,7 +278,9 @@ impl Scenario {
         }
         let geography = Geography::of(&decoded.net, &mut problems);
         let resolved = fault_details::resolve(&mut decoded, commands.as_ref(), &mut problems);
-        let (faults, swarm) = check::check(&decoded, commands.as_ref(), resolved.operators, &mut problems);
+        let (faults, mut swarm) =
+            check::check(&decoded, commands.as_ref(), resolved.operators, &mut problems);
+        swarm.iter_mut().filter(|_| commands.is_some()).for_each(|swarm| topology::fit(swarm, root));
         let names = commands.as_ref().map(CommandSpec::node_names).unwrap_or_default();
         let places = Places::read(&decoded, geography.as_ref(), &names, &mut problems);
         let known = known::read(&decoded, source.row.as_deref(), &names, &mut problems);

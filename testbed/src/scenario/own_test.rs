@@ -46,8 +46,8 @@ section! {
         "environment" environment: TextTable<Text> = "{}",
         /// Files to write on its machine, by their paths.
         "files" files: TextTable<Text> = "{}",
-        /// Whether faults strike only the network of its machine.
-        "spared" is_spared: bool = "true",
+        /// Whether faults strike only the network of its machine. By default they do, unless it is the only machine.
+        "spared" is_spared: Option<bool>,
         /// The only template of the services' images that runs. By default each run draws one.
         "template" template: Option<Text>,
         ..container: Container
@@ -80,7 +80,10 @@ impl TemplateReader<'_> {
         spec.environment = machine.environment;
         spec.files = machine.files;
         spec.awaits_run = true;
-        spec.is_spared = given.is_spared;
+        // Without services, the commands themselves are under test.
+        let is_alone = node == NodeId(1);
+        spec.is_spared = given.is_spared.unwrap_or(!is_alone);
+        spec.resumes_run = is_alone && !spec.repeats && !spec.run.is_empty() && spec.history.is_none();
         spec.container = self.container(&given.container);
         spec.template = given.template.as_ref().map(|name| name.value.clone());
 

@@ -470,11 +470,12 @@ section! {
         "on" on: WithSpan<RandomizableField<Proportion>> = "0.5",
         /// Interval between faults of one kind.
         "every" every: WithSpan<RandomizableField<Duration>> = "{ min = \"300ms\", max = \"3s\" }",
-        /// Duration of each fault.
+        /// Duration of each fault. Without this and `every`, a swarm of Linux programs is fitted, and has longer faults too.
         "for" lasts: WithSpan<RandomizableField<Duration>> = "{ min = \"50ms\", max = \"2s\" }",
         /// Maximum number of concurrent timed faults.
         "at-once" at_once: WithSpan<RandomizableField<u32>> = "3",
-        /// Share of crashes, kills and disk errors that wait for a rare system call of a Linux program.
+        /// Share of crashes, kills and disk errors that wait for a rare system call of a Linux program. In a fitted
+        /// swarm, the default is 0.5.
         "before-calls" before_calls: WithSpan<RandomizableField<Proportion>> = "0",
         /// Share of crashes, kills, wipes, pauses and partitions that wait for a durable step of a protocol's group.
         "after-steps" after_steps: WithSpan<RandomizableField<Proportion>> = "0",
@@ -541,13 +542,15 @@ section! {
         "catch-up" catch_up: bool = "false",
         /// Maximum size of a node's files at the end. Off by default.
         "space" space: Option<RandomizableField<ByteSize>>,
-        /// Time after healing from which the run ends as soon as it meets all demands. By default it uses its whole time.
+        /// Time after healing from which the run ends as soon as it meets all demands. By default it uses its whole time,
+        /// but for clients of Linux programs it is 1s.
         "ends-after" ends_after: Option<RandomizableField<Duration>>,
     }
 
     /// Time and event limits of a run.
     Budget {
-        /// Simulated duration of a run. With services or a test it is that of the load, and the default is 10s.
+        /// Simulated duration of a run. With services or a test it is that of the load, and the default is 10s. Without
+        /// this key, a fitted swarm makes some runs longer.
         "time" time: WithSpan<RandomizableField<Duration>> = "60s",
         /// Maximum number of events. A run that needs more is inconclusive.
         "events" events: WithSpan<RandomizableField<u64>> = "5_000_000",

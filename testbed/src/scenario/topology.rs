@@ -1,4 +1,5 @@
-//! The keys that services and tests replace: the numbers of nodes and clients, the workloads, and the usual budget.
+//! The keys that services and tests replace: the numbers of nodes and clients, the workloads, and the usual
+//! budget and swarm.
 
 use std::time::Duration;
 
@@ -6,13 +7,16 @@ use run::spec::CommandSpec;
 use toml::de::DeTable;
 
 use super::diagnostic::{ProblemList, Span};
+use super::fault::{SwarmFit, SwarmSpec};
 use super::maelstrom;
-use super::scalar::RandomizableField;
+use super::scalar::{Proportion, RandomizableField};
 use super::sections::File;
 use crate::plan::Draw;
 
 /// Real processes take longer than the built-in servers, so their load is shorter by default.
 const LOAD_TIME: Duration = Duration::from_secs(10);
+/// The default of `swarm.before-calls` in a fitted swarm.
+const BEFORE_CALLS: Proportion = Proportion(0.5);
 /// The keys of `[cluster]` that describe its own nodes.
 const NODE_KEYS: [&str; 8] =
     ["command", "nodes", "setup", "beside", "node", "spares", "learners", "witnesses"];
@@ -84,5 +88,18 @@ pub(super) fn complete(
     file.cluster.nodes.value = RandomizableField(Draw::Fixed(nodes.max(1)));
     if place(root, "budget", "time").is_none() {
         file.budget.time.value = RandomizableField(Draw::Fixed(LOAD_TIME));
+    }
+}
+
+/// Takes over the choices that a swarm of Linux programs leaves open.
+pub(super) fn fit(swarm: &mut SwarmSpec, root: &DeTable<'_>) {
+    let is_given = |table, key| place(root, table, key).is_some();
+    if is_given("swarm", "every") || is_given("swarm", "for") || swarm.on.max().0 == 0.0 {
+        return;
+    }
+    let has_budget = is_given("budget", "time") || is_given("budget", "events");
+    swarm.fit = if has_budget { SwarmFit::Faults } else { SwarmFit::Runs };
+    if !is_given("swarm", "before-calls") {
+        swarm.before_calls = Draw::Fixed(BEFORE_CALLS);
     }
 }

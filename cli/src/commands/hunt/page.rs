@@ -7,6 +7,7 @@ use testbed::scenario::KnownFinding;
 use testbed::show;
 use testbed::view::page::{Chapter, Tone};
 
+use super::points::PointTally;
 use super::summary::{gaps, title};
 use super::{HuntArgs, HuntResults};
 use crate::exit::Exit;
@@ -54,6 +55,10 @@ pub(super) fn overview(
         let gaps = gaps(hunt, failures == 0);
         chapter.evidence.extend(gaps.iter().map(|(label, text)| format!("{label}{of}: {text}")));
         add_passes(&mut chapter, &of, hunt.basis(), hunt.properties());
+        if let Some(points) = PointTally::of(hunt) {
+            let title = format!("Points{of}: {}", points.text());
+            chapter.table(&title, ["Not struck"], points.left.into_iter().map(|name| [name]));
+        }
     }
     chapter
 }

@@ -8,6 +8,7 @@ use testbed::hunt::Hunt;
 use testbed::report::{Explanation, Finding, Violation};
 use testbed::sweep::{self, End};
 
+use super::points::PointTally;
 use super::{BadTrial, HuntArgs, HuntFinding, HuntResults};
 use crate::basis;
 use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
@@ -44,6 +45,7 @@ pub(super) fn show(
             "known_findings": Vec::from_iter(hunts.iter().flat_map(known_documents)),
             "properties": Vec::from_iter(hunts.iter().filter_map(properties_document)),
             "basis": Vec::from_iter(hunts.iter().filter_map(basis_document)),
+            "points": Vec::from_iter(hunts.iter().filter_map(points_document)),
             "deterministic": results.difference.is_none(),
         });
         triage::json::add(triage, &mut document);
@@ -81,6 +83,10 @@ pub(super) fn show(
         }
         if findings == 0 {
             lines.extend(basis::text(hunt.basis(), 2).lines().map(str::to_owned));
+            if let Some(points) = PointTally::of(hunt) {
+                lines.push(wrapped("  points      ", &(points.text() + &of)));
+                lines.extend(points.names(args.verbose).iter().map(|name| wrapped("    left: ", name)));
+            }
         }
         lines.extend(
             gaps(hunt, findings == 0).iter().map(|(label, text)| wrapped(&format!("  {label}{of}: "), text)),
@@ -139,7 +145,13 @@ pub(super) fn gaps(hunt: &Hunt<'_>, may_doubt: bool) -> Vec<(&'static str, Strin
     let mut gaps = basis.gaps();
     gaps.retain(|(gap, _)| doubt.as_ref().is_none_or(|doubt| doubt.warning() != *gap));
     let warnings = gaps.iter().map(|(gap, runs)| ("warning", one_line(&basis::gap(gap, *runs, basis))));
+    let thin = PointTally::of(hunt).filter(|_| may_doubt).and_then(|points| points.warning());
+    let warnings = warnings.chain(thin.map(|warning| ("warning", warning)));
     doubt.iter().map(|doubt| ("inconclusive", doubt.to_string())).chain(warnings).collect()
+}
+
+fn points_document(hunt: &Hunt<'_>) -> Option<Value> {
+    Some(PointTally::of(hunt)?.document(&hunt.scenario().name()))
 }
 
 fn basis_document(hunt: &Hunt<'_>) -> Option<Value> {

@@ -16,6 +16,7 @@ use crate::abi::{PAGE_BYTES, Ptr, SECOND};
 use crate::credentials::Principal;
 use crate::files::host_errno;
 use crate::ipc::{IpcObject, SEMVMX, Segment, SemaphoreSet, SemaphoreWait};
+use crate::observer::Observation;
 use crate::trace::Region;
 
 // The defaults in `include/uapi/linux/sem.h`.
@@ -154,6 +155,7 @@ impl Call<'_> {
         let arguments =
             [address, object.size, protection as u64, (libc::MAP_SHARED | placement) as u64, NO_FILE, 0];
         object.used.set(self.kernel.wall());
+        (self.kernel.observer)(Observation::SharesMemory);
         let mapped = self.tracee.map(&object.content.memory, is_writable, arguments);
         Ok(mapped.map_err(|errno| if errno == Errno::EEXIST { Errno::EINVAL } else { errno })?)
     }

@@ -14,6 +14,7 @@ use crate::abi::{PAGE_BYTES, Ptr, Span};
 use crate::descriptor::Object;
 use crate::files::Content;
 use crate::mappings::MappedFile;
+use crate::observer::Observation;
 use crate::procfs::Device;
 use crate::ring::Ring;
 use crate::trace::LARGE_BYTES;
@@ -80,6 +81,9 @@ impl Call<'_> {
         // The disk is no persistent memory (mmap(2)).
         if flags.has(libc::MAP_SYNC) {
             return Err(Errno::EOPNOTSUPP.into());
+        }
+        if stores {
+            (self.kernel.observer)(Observation::SharesMemory);
         }
         if matches!(file.content, Content::Device(Device::Zero)) {
             return self.map_anonymous(range, protection, flags);

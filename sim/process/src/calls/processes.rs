@@ -10,6 +10,7 @@ use super::{Call, Exception, Reply};
 use crate::abi::Ptr;
 use crate::descriptor::Object;
 use crate::limits::{Excess, THREADS_MAX};
+use crate::observer::Observation;
 use crate::process::{Exit, Process};
 use crate::scheduler::State;
 use crate::signal::SIGRTMAX;
@@ -53,6 +54,9 @@ impl Call<'_> {
         let arguments = [real_flags, stack.address, parent_word.address, child_word.address, tls.address, 0];
         let tracee = self.tracee.clone_thread(arguments)?;
         let id = kernel.next_id();
+        if flags.has(libc::CLONE_THREAD) {
+            (kernel.observer)(Observation::SharesMemory);
+        }
         let process =
             if flags.has(libc::CLONE_THREAD) { Rc::clone(parent) } else { self.new_process(id, flags) };
         let child = Thread::start(kernel, id, process, Rc::new(tracee), self.thread.random.fork());

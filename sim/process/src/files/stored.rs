@@ -38,6 +38,9 @@ impl StoredFile {
 
     async fn read_disk(&self, offset: u64, len: usize) -> nix::Result<Vec<u8>> {
         let len = len.min(self.file.size().saturating_sub(offset) as usize);
+        if self.file.misses_cache(offset, len) {
+            self.volume.observe(Observation::DiskRead);
+        }
         let (read, mut bytes) = self.file.read_at(offset, vec![0; len]).await;
         bytes.truncate(read.map_err(errno)?);
         Ok(bytes)

@@ -14,7 +14,7 @@ use contract::kv::Op;
 use contract::{ClientId, NodeId, Outcome, Time};
 
 use super::NodeRing;
-use super::final_reads::{FinalRead, FinalReads};
+use super::final_reads::{self, FinalRead, FinalReads};
 use crate::history::records::SharedRecords;
 use crate::history::restarts::Visit;
 use crate::history::written::WrittenKey;
@@ -58,7 +58,8 @@ pub struct Agenda<O: Operation> {
     pub(super) workload: Box<dyn Workload<O>>,
     records: SharedRecords,
     read_back: ReadBackSpec,
-    quiet_from: Time,
+    /// See [`final_reads::patience_end`].
+    patience_end: Time,
     timeout: Duration,
     /// The nodes that reads may name, with the client's own first.
     nodes: Vec<NodeId>,
@@ -101,7 +102,7 @@ impl<O: Operation> Agenda<O> {
             workload,
             records: SharedRecords::clone(records),
             read_back: spec.read_back,
-            quiet_from: spec.quiet_from,
+            patience_end: final_reads::patience_end(spec),
             timeout: spec.plan_of(me).timeout,
             nodes: Vec::new(),
             waiting: None,
@@ -115,7 +116,7 @@ impl<O: Operation> Agenda<O> {
 
     /// Takes the times of a spec whose load begins after a start-up.
     pub fn begin_load(&mut self, spec: &RunSpec) {
-        self.quiet_from = spec.quiet_from;
+        self.patience_end = final_reads::patience_end(spec);
     }
 
     /// Lets reads name their node.
@@ -211,7 +212,7 @@ impl<O: Operation> Agenda<O> {
             // Nothing can be lost before a write is acknowledged. So nobody waits for a system that never worked.
             let is_needed = self.read_back.at_end && self.records.borrow().has_acknowledged_write();
             let keys = if is_needed { self.own_keys.len() } else { 0 };
-            FinalReads::new(&self.nodes, keys, now, self.quiet_from, self.timeout)
+            FinalReads::new(&self.nodes, keys, now, self.patience_end, self.timeout)
         });
         match reads.next_step(now) {
             Some(FinalStep::Perform(read)) => {

@@ -77,7 +77,7 @@ impl<M: Clock> Driver<M> {
         for (number, due) in (0..).zip(Arrivals::new(&self.spec, self.me).times()) {
             // A skipped arrival has its timer too, so that a shrunk run stays close to its original.
             self.machine.sleep_until(due.min(end)).await;
-            if self.machine.now() >= end {
+            if self.machine.now() >= self.records.borrow().early_load_end.unwrap_or(end) {
                 return;
             }
             if only.as_ref().is_some_and(|only| !only.contains(&number)) {
@@ -119,6 +119,7 @@ impl<M: Clock> Driver<M> {
             records.borrow_mut().arrived(*me, due);
         }
         let turn = Turn { due: due.unwrap_or_else(|| machine.now()), timeout: self.timeout() };
+        records.borrow_mut().latest_operation = operation.name();
         let entry = operation.invoke(&mut records.borrow_mut(), machine.now(), *me, arrival);
         let result = machine.within(turn.timeout, C::TIMEOUT, client.perform(&operation, turn)).await;
         let result = result.unwrap_or_else(|| Err(client.timed_out()));

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use contract::{NodeId, Time};
 
+use crate::spec::RunSpec;
 use crate::workload::FinalStep;
 
 /// A node gets this long after the faults to serve keys that another node has served.
@@ -17,6 +18,13 @@ const KEY_PATIENCE: Duration = Duration::from_secs(30);
 /// After this many failures in a row, it is the next node's turn.
 const FAILURES_MAX: usize = 16;
 const PAUSE_MIN: Duration = Duration::from_millis(100);
+
+/// The time by which each node should serve the keys that another has served.
+pub(super) fn patience_end(spec: &RunSpec) -> Time {
+    let end = spec.quiet_from + NODE_PATIENCE;
+    // A load that ends early must not take time from a node that lags.
+    if spec.recovery.ends_load { end.max(spec.until) } else { end }
+}
 
 /// The read of a key, which is given by its position among the client's keys.
 #[derive(Clone, Copy)]
@@ -37,13 +45,19 @@ pub(super) struct FinalReads {
     is_read: Vec<bool>,
     last_answer: Time,
     has_round_advanced: bool,
-    quiet_from: Time,
+    patience_end: Time,
     timeout: Duration,
 }
 
 impl FinalReads {
     /// Without `nodes`, each key is read once, through any node.
-    pub(super) fn new(nodes: &[NodeId], keys: usize, now: Time, quiet_from: Time, timeout: Duration) -> Self {
+    pub(super) fn new(
+        nodes: &[NodeId],
+        keys: usize,
+        now: Time,
+        patience_end: Time,
+        timeout: Duration,
+    ) -> Self {
         let reads = |node| (0..keys).map(|key| FinalRead { node, key }).collect();
         let pending = match nodes {
             [] => vec![reads(None)],
@@ -57,7 +71,7 @@ impl FinalReads {
             is_read: vec![false; keys],
             last_answer: now,
             has_round_advanced: false,
-            quiet_from,
+            patience_end,
             timeout,
         }
     }
@@ -89,8 +103,7 @@ impl FinalReads {
             return Some(Duration::ZERO);
         }
         let has_unread_key = self.is_read.contains(&false);
-        let deadline =
-            if has_unread_key { self.last_answer + KEY_PATIENCE } else { self.quiet_from + NODE_PATIENCE };
+        let deadline = if has_unread_key { self.last_answer + KEY_PATIENCE } else { self.patience_end };
         // The pauses double, so that a node which refuses everything does not fill the history.
         (now < deadline).then(|| now.since(self.last_answer).max(PAUSE_MIN).min(deadline.since(now)))
     }

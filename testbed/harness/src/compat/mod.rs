@@ -537,6 +537,7 @@ impl Nemesis {
     ) -> Self {
         let recorder = RECORDER.with_borrow(Clone::clone);
         let feeds = crate::nemesis::SystemFeeds {
+            aimed_faults: Box::new(|_| None),
             alarms,
             traps: Default::default(),
             steps: Default::default(),

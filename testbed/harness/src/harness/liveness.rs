@@ -57,13 +57,14 @@ pub(crate) fn is_settled(spec: &RunSpec, records: &Records, system: &impl System
 
 /// The time from which a run may end if it [has recovered](has_recovered), or [`Time::FAR`].
 pub(crate) fn earliest_end(spec: &RunSpec) -> Time {
-    // Final reads, SQL's last checks, and a scheduler's repairs and balancing need the whole tail.
+    let has_fixed_load = spec.has_overtime() && !spec.recovery.ends_load;
+    // SQL's last checks, and a scheduler's repairs and balancing need the whole tail.
     let balances = spec
         .transactions
         .as_ref()
         .and_then(|store| store.balance_every)
         .is_some_and(|every| Time::ZERO + every < spec.until);
-    let may_end = !spec.has_overtime() && spec.sql.is_none() && spec.placement.is_none() && !balances;
+    let may_end = !has_fixed_load && spec.sql.is_none() && spec.placement.is_none() && !balances;
     if !may_end {
         return Time::FAR;
     }

@@ -238,7 +238,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         let (alarms, traps) = (Rc::clone(&self.alarms), Rc::clone(&self.traps));
         let (records, recorder) = (Rc::clone(&self.records), self.recorder.clone());
         let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
-        let feeds = SystemFeeds { alarms, traps, steps: Rc::clone(&self.steps), lock_holders };
+        let coverage = self.coverage.clone();
+        let aimed_faults = Box::new(move |id| coverage.aimed_fault(id));
+        let feeds = SystemFeeds { alarms, traps, steps: Rc::clone(&self.steps), lock_holders, aimed_faults };
         let mut nemesis = Nemesis::of_spec(
             &self.spec,
             profile.failures,
@@ -326,16 +328,13 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                     return Some(EarlyStopReason::undecided(STOPPED));
                 }
                 if until < spec.until {
-                    let records = &records.borrow();
-                    // An early end must not fail a run. A longer tail may yet bring a cost within its budget.
-                    if liveness::has_recovered(spec, world, records, system)
-                        && expectations
-                            .unmet(spec, &records.timings, &sample(spec, world, records, system))
-                            .is_none()
-                    {
+                    if !may_end_tail(spec, world, &records.borrow(), system, expectations) {
+                        until = spec.until.min(until + RECOVERY_STEP);
+                    } else if spec.has_overtime() {
+                        self.end_tail_early(until);
+                    } else {
                         return None;
                     }
-                    until = spec.until.min(until + RECOVERY_STEP);
                     continue;
                 }
                 let phases = system.phases();
@@ -425,6 +424,18 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             }
         }
     }
+}
+
+/// An early end must not fail a run. A longer tail may yet bring a cost within its budget.
+fn may_end_tail<S: System>(
+    spec: &RunSpec,
+    world: &World<S::Message>,
+    records: &Records,
+    system: &S,
+    expectations: &MetricSnapshots,
+) -> bool {
+    liveness::has_recovered(spec, world, records, system)
+        && expectations.unmet(spec, &records.timings, &sample(spec, world, records, system)).is_none()
 }
 
 /// Wakes the nemesis for a fault that waits for a step.

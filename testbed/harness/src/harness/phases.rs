@@ -110,6 +110,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
         system.on_faults_changed(nemesis);
     }
 
+    /// Lets the final reads begin, because the system has recovered.
+    pub(super) fn end_tail_early(&mut self, now: Time) {
+        self.spec = Rc::new(RunSpec { until: now, ..RunSpec::clone(&self.spec) });
+        self.records.borrow_mut().early_load_end = Some(now);
+    }
+
     /// The violation of a node that has stopped without a fault to explain it.
     #[inline]
     pub(super) fn unexplained_stop(&self, nemesis: &Nemesis) -> Option<Violation> {

@@ -65,6 +65,10 @@ pub struct Records {
     writes_by_group: Vec<u64>,
     /// The time at which the faults end.
     pub quiet_from: Time,
+    /// The end of the load, if that has come before its time.
+    pub(crate) early_load_end: Option<Time>,
+    /// The name of the latest operation that a driver has invoked. It is empty before the first.
+    pub latest_operation: &'static str,
     pub(crate) outages: OutageClock,
     /// Which arrivals became operations, in order of invocation.
     pub invoked: Vec<(ClientId, u64)>,
@@ -123,6 +127,8 @@ impl Records {
             writes_in_flight: 0,
             writes_by_group: Vec::new(),
             quiet_from,
+            early_load_end: None,
+            latest_operation: "",
             outages: OutageClock::default(),
             invoked: Vec::new(),
             by_client: Vec::new(),

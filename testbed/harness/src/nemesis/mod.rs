@@ -59,7 +59,7 @@ use self::reboots::Reboots;
 pub(crate) use self::steps::{AppliedEntry, StepTraps};
 pub use self::target::{Alarms, Calendar, Nodes, SharedAlarms, Stop, Wake};
 pub use self::traps::CallTraps;
-use self::triggers::{DueEntry, Firing, Triggers};
+use self::triggers::{AimedFaultQuery, DueEntry, Firing, Triggers};
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{FaultTarget, FaultTarget as Ground};
 use crate::report::{Extent, Fired, FiredFault};
@@ -93,6 +93,7 @@ pub(crate) struct SystemFeeds {
     pub(crate) traps: Rc<RefCell<CallTraps>>,
     pub(crate) steps: Rc<RefCell<StepTraps>>,
     pub(crate) lock_holders: LockHolderQuery,
+    pub(crate) aimed_faults: AimedFaultQuery,
 }
 
 impl Nemesis {
@@ -102,12 +103,12 @@ impl Nemesis {
         spec: &RunSpec,
         model: FailureModel,
         drift_bound: Option<u32>,
-        SystemFeeds { alarms, traps, steps, lock_holders }: SystemFeeds,
+        SystemFeeds { alarms, traps, steps, lock_holders, aimed_faults }: SystemFeeds,
         recorder: Recorder,
         system: &dyn Nodes,
     ) -> Self {
         Self {
-            triggers: Triggers::new(spec, traps, steps),
+            triggers: Triggers::new(spec, traps, steps, aimed_faults),
             clients: ClientResolver::new(spec, lock_holders),
             executor: Executor::new(spec, model, drift_bound, system),
             reboots: Reboots::default(),

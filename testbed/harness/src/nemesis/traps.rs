@@ -34,6 +34,20 @@ pub(crate) struct Trap {
     pub(super) key: u64,
 }
 
+impl Trap {
+    /// Takes a call that the fault can affect. See [`is_drawn`].
+    fn springs(&mut self, serial: u64, occurrence: u64) -> bool {
+        match &mut self.call {
+            AwaitedCall::Rare => is_drawn(self.key, serial, occurrence),
+            AwaitedCall::Next(_) | AwaitedCall::After(0) => true,
+            AwaitedCall::After(left) => {
+                *left -= 1;
+                false
+            }
+        }
+    }
+}
+
 /// A call, and its path with `#` for each number.
 type Shape = (FileCall, String);
 
@@ -64,10 +78,9 @@ impl CallTraps {
         let count = self.counts.entry((node, previous, shape)).or_default();
         *count += 1;
         self.calls += 1;
-        let position = self.waiting.iter().position(|trap| {
-            (trap.nodes.is_empty() || trap.nodes.contains(&node))
-                && trap.call.admits(trap.kind, call)
-                && (trap.call != AwaitedCall::Rare || is_drawn(trap.key, self.calls, *count))
+        let position = self.waiting.iter_mut().position(|trap| {
+            let is_its_node = trap.nodes.is_empty() || trap.nodes.contains(&node);
+            is_its_node && trap.call.admits(trap.kind, call) && trap.springs(self.calls, *count)
         })?;
         let fault = self.waiting.remove(position).fault;
         self.sprung.insert(fault, sentence!("before {node}'s {call} of {path}", node));

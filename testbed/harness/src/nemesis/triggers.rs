@@ -27,6 +27,9 @@ use crate::spec::{Exposure, RunSpec, ScheduleEntry};
 /// How often a fault that is due looks whether the set-up has ended.
 const SET_UP_POLL: Duration = Duration::from_millis(10);
 
+/// Returns the fault with an id that a search has added during the run. It has the time of the spec.
+pub(crate) type AimedFaultQuery = Box<dyn Fn(u32) -> Option<ScheduleEntry>>;
+
 /// An entry whose moment has come.
 pub(super) enum DueEntry {
     Branch(Branch),
@@ -60,6 +63,8 @@ pub(super) struct Triggers {
     branched_at: Time,
     traps: Rc<RefCell<CallTraps>>,
     steps: Rc<RefCell<StepTraps>>,
+    aimed_faults: AimedFaultQuery,
+    load_start: Time,
     /// By the fault's id.
     chances: BTreeMap<u32, Chances>,
     /// How often each node has reached each condition.
@@ -67,7 +72,12 @@ pub(super) struct Triggers {
 }
 
 impl Triggers {
-    pub(super) fn new(spec: &RunSpec, traps: Rc<RefCell<CallTraps>>, steps: Rc<RefCell<StepTraps>>) -> Self {
+    pub(super) fn new(
+        spec: &RunSpec,
+        traps: Rc<RefCell<CallTraps>>,
+        steps: Rc<RefCell<StepTraps>>,
+        aimed_faults: AimedFaultQuery,
+    ) -> Self {
         Self {
             schedule: Vec::new(),
             conditions: spec.conditions(),
@@ -77,6 +87,8 @@ impl Triggers {
             branched_at: Time::ZERO,
             traps,
             steps,
+            aimed_faults,
+            load_start: Time::ZERO,
             chances: BTreeMap::new(),
             reached: BTreeMap::new(),
         }
@@ -85,6 +97,7 @@ impl Triggers {
     /// Takes the schedule, and asks for a wake-up at each timed entry.
     pub(super) fn begin(&mut self, spec: &RunSpec, calendar: &dyn Calendar) {
         assert!(self.schedule.is_empty(), "the load of a run begins only once");
+        self.load_start = spec.load_start;
         self.schedule.clone_from(&spec.schedule);
         // A `chance` fires at a point in the code under test, without the nemesis.
         self.schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != Kind::Chance));
@@ -102,8 +115,9 @@ impl Triggers {
 
     /// Handles the wake-up of a timed entry. `None` if the entry waits on.
     pub(super) fn on_due(&self, id: u32, context: &FaultContext<'_>) -> Option<DueEntry> {
-        let entry = self.schedule.iter().find(|entry| entry.id() == id);
-        match entry.expect("a fault timer fired for an id that is not in the fault schedule") {
+        let planned = self.schedule.iter().find(|entry| entry.id() == id).cloned();
+        let entry = planned.or_else(|| self.aimed_fault(id));
+        match &entry.expect("a fault timer fired for an id that is not in the fault schedule") {
             ScheduleEntry::Branch { branch, .. } => Some(DueEntry::Branch(*branch)),
             _ if context.is_being_set_up() => {
                 self.postpone(id, context);
@@ -115,6 +129,13 @@ impl Triggers {
             }
             ScheduleEntry::AfterStep(fault) => self.await_step(fault, context).map(DueEntry::Fault),
         }
+    }
+
+    fn aimed_fault(&self, id: u32) -> Option<ScheduleEntry> {
+        let mut entry = (self.aimed_faults)(id)?;
+        let time = entry.time_mut()?;
+        *time = self.load_start + time.since(Time::ZERO);
+        Some(entry)
     }
 
     fn postpone(&self, id: u32, context: &FaultContext<'_>) {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
@@ -103,6 +104,38 @@ pub struct Basis {
     facts: BTreeMap<BasisFact, u64>,
     /// One example for each fact that has a detail.
     details: BTreeMap<BasisFact, String>,
+    depth: Depth,
+}
+
+/// How hard some runs have tried a system.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Depth {
+    /// The number of [outages](crate::spec::plan::Kind::is_outage).
+    pub outages: u64,
+    /// The sum of their lengths.
+    pub outage_time: Duration,
+    /// The length of the longest.
+    pub longest_outage: Duration,
+    /// The operations of clients and histories.
+    pub operations: u64,
+    /// Those that succeeded.
+    pub answered: u64,
+}
+
+impl Depth {
+    /// Counts an outage.
+    pub fn add_outage(&mut self, length: Duration) {
+        self.add(&Self { outages: 1, outage_time: length, longest_outage: length, ..Self::default() });
+    }
+
+    fn add(&mut self, other: &Self) {
+        self.outages += other.outages;
+        self.outage_time += other.outage_time;
+        self.longest_outage = self.longest_outage.max(other.longest_outage);
+        self.operations += other.operations;
+        self.answered += other.answered;
+    }
 }
 
 /// A fact with a name cannot be a key in JSON.
@@ -112,6 +145,8 @@ struct SavedBasis {
     facts: Vec<(BasisFact, u64)>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     details: Vec<(BasisFact, String)>,
+    #[serde(default)]
+    depth: Depth,
 }
 
 /// The reason why passing runs prove nothing.
@@ -146,6 +181,7 @@ impl Basis {
     /// Adds other runs. The sum does not depend on their order.
     pub fn add(&mut self, other: &Self) {
         self.runs += other.runs;
+        self.depth.add(&other.depth);
         for (fact, runs) in &other.facts {
             *self.facts.entry(fact.clone()).or_default() += runs;
         }
@@ -159,6 +195,16 @@ impl Basis {
     /// The number of its runs. It is 0 for a system that records no facts.
     pub fn runs(&self) -> u64 {
         self.runs
+    }
+
+    /// The sum over its runs.
+    pub fn depth(&self) -> Depth {
+        self.depth
+    }
+
+    /// Records the depth of its one run.
+    pub fn set_depth(&mut self, depth: Depth) {
+        self.depth = depth;
     }
 
     /// Each fact, with the number of its runs.
@@ -285,6 +331,10 @@ impl Basis {
         if self.has_local_test() {
             gaps.push(RunWarning::LocalTest);
         }
+        // One run may be unlucky.
+        if self.runs > 1 && self.depth.answered * 2 < self.depth.operations {
+            gaps.push(RunWarning::FewAnswers);
+        }
         if !self.has(&BasisFact::FaultStruck) {
             // One run of a cluster without faults is the usual first step.
             if has_test || self.runs > 1 {
@@ -334,13 +384,13 @@ impl fmt::Display for Doubt {
 }
 
 impl From<SavedBasis> for Basis {
-    fn from(SavedBasis { runs, facts, details }: SavedBasis) -> Self {
-        Self { runs, facts: facts.into_iter().collect(), details: details.into_iter().collect() }
+    fn from(SavedBasis { runs, facts, details, depth }: SavedBasis) -> Self {
+        Self { runs, facts: facts.into_iter().collect(), details: details.into_iter().collect(), depth }
     }
 }
 
 impl From<Basis> for SavedBasis {
-    fn from(Basis { runs, facts, details }: Basis) -> Self {
-        Self { runs, facts: facts.into_iter().collect(), details: details.into_iter().collect() }
+    fn from(Basis { runs, facts, details, depth }: Basis) -> Self {
+        Self { runs, facts: facts.into_iter().collect(), details: details.into_iter().collect(), depth }
     }
 }

@@ -35,7 +35,7 @@ pub use self::account::{Account, Explanation};
 pub use self::activity::{NodeActivity, NodeStage};
 pub(crate) use self::answers::AnswerTally;
 pub use self::answers::NodeAnswers;
-pub use self::basis::{Basis, BasisFact, Doubt};
+pub use self::basis::{Basis, BasisFact, Depth, Doubt};
 pub use self::ending::{Ending, Violation};
 pub use self::fact::{Fact, FailedAssertion, FaultEffect, OperationWindow, OutputExcerpt, ProgramExit};
 pub use self::faults::{FaultLog, FiredFault, SituationCount, notable_faults};
@@ -268,6 +268,8 @@ pub struct GuestReport {
     pub stalls: Vec<ThreadStall>,
     /// The lock operations that threads reached while they could stall.
     pub live_locks: BTreeSet<CodePlace>,
+    /// The nodes on which threads or processes have shared memory.
+    pub sharing_nodes: BTreeSet<NodeId>,
     /// The [loops](crate::RunSpec::busy_loops) of the spec, with those that the run has added.
     pub busy_loops: Vec<BusyLoop>,
     /// The length of the load, if a recovery has followed it.

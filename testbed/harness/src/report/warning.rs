@@ -73,6 +73,8 @@ pub enum RunWarning {
     HarmlessFault(String),
     /// The same holds for all faults of the swarm.
     HarmlessSwarm,
+    /// Most operations of a search did not succeed.
+    FewAnswers,
     /// The test also passed when every service lost all its data. It is the least specific, so it sorts last.
     BlindTest,
 }
@@ -92,6 +94,9 @@ impl RunWarning {
                                 lost all its data"
                     .into()
             }
+            Self::FewAnswers => "most operations did not succeed, so few were checked; \
+                                 give the system more time with `budget.time` or `swarm.every`"
+                .into(),
             Self::UnfinishedTest => "no check of the test finished".into(),
             Self::LocalTest => "no connection of the test left its machine, so no fault could affect it; \
                                 call the services by their names"

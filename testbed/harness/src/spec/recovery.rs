@@ -19,6 +19,9 @@ pub struct RecoverySpec {
     /// The least length of the quiet tail, if the run is to end as soon as it meets all demands.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ends_after: Option<Duration>,
+    /// Whether [`ends_after`](Self::ends_after) also ends a load that final reads follow.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ends_load: bool,
     /// Whether each service must stay up for some time after the faults.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stays_up: bool,

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 use std::rc::{Rc, Weak};
+use std::time::Duration;
 
 use contract::{Address, NodeId, Time};
 use harness::nemesis::Wake;
@@ -47,8 +48,12 @@ impl RunControl {
     }
 
     pub(super) fn wake_nemesis(&self, wake: Wake) {
+        self.wake_nemesis_after(Duration::ZERO, wake);
+    }
+
+    pub(super) fn wake_nemesis_after(&self, delay: Duration, wake: Wake) {
         if let Some(world) = self.world.upgrade() {
-            world.schedule(world.now(), wake.encode());
+            world.schedule(world.now() + delay, wake.encode());
         }
     }
 

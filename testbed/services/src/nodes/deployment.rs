@@ -6,7 +6,7 @@ use std::net::SocketAddrV4;
 use std::path::Path;
 use std::rc::{Rc, Weak};
 
-use contract::{NodeId, Time};
+use contract::{Address, NodeId, Time};
 use harness::nemesis::CallTraps;
 use harness::report::{GuestReport, NodeActivity, NodeStage};
 use harness::spec::{RecoverySpec, RunSpec};
@@ -31,6 +31,7 @@ use super::recent_text::RecentText;
 use super::rehearsal_cache::Rehearsals;
 use super::runners::JunitReader;
 use super::stalls::StallLog;
+use super::steps::StepFeed;
 use super::symptoms::ChildFailures;
 use super::transcript::FatalError;
 use super::waits::WaitLog;
@@ -53,6 +54,10 @@ pub(crate) struct Deployment {
     /// The error names an image that cannot be read.
     pub(crate) containers: Result<BTreeMap<NodeId, Container>, String>,
     pub(crate) traps: Rc<RefCell<CallTraps>>,
+    /// Only a hunt wants the steps.
+    pub(crate) steps: Option<StepFeed>,
+    /// The kernel of each machine's latest boot.
+    pub(super) kernels: RefCell<BTreeMap<Address, Weak<Linux>>>,
     pub(crate) settings: WorldSettings,
     /// See [`WorldSettings::hashed_folders`].
     pub(super) folder_orders: Option<FolderOrders>,
@@ -121,6 +126,8 @@ impl Deployment {
             writes: RefCell::new(WriteLedger::new(spec, recorder.clone())),
             containers: containers::of_run(commands),
             traps: Rc::default(),
+            steps: None,
+            kernels: RefCell::default(),
             settings: spec.settings.clone(),
             folder_orders: spec.settings.hashed_folders.then(|| FolderOrders::new(spec.world.seed)),
             recovery: spec.recovery,
@@ -147,6 +154,13 @@ impl Deployment {
         !self.node(node).is_set_up && self.expander.service(node).has_set_up()
     }
 
+    /// Lets all guests draw from the seed of a branch.
+    pub(crate) fn redraw(&self) {
+        for linux in self.kernels.borrow().values().filter_map(Weak::upgrade) {
+            linux.redraw();
+        }
+    }
+
     pub(crate) fn before_down(&self, node: NodeId, loses_power: bool) {
         let linux = self.node(node).linux.upgrade();
         if let Some(linux) = linux {
@@ -163,6 +177,7 @@ impl Deployment {
         };
         self.writes.borrow_mut().after_down(node, self.control.now(), down, &self.control.disk(node));
         self.stalls.after_down(node);
+        self.steps.iter().for_each(|steps| steps.after_down(node));
         self.lifecycle.after_down(node);
         let mut state = self.node(node);
         state.exit = None;

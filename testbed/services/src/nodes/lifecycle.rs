@@ -13,7 +13,7 @@ use super::control::RunControl;
 use super::expansion::Expander;
 use super::uptime::Lives;
 
-/// The time that a system gets after a fault to elect a leader and to connect again. Its errors mean nothing until then.
+/// The least time that a system gets after a fault to elect a leader and to connect again. Its errors mean nothing until then.
 const SETTLING_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -83,6 +83,8 @@ pub(crate) struct Lifecycle {
     pub(crate) recovery_start: Cell<Option<Time>>,
     /// The time by which all faults so far will have ended, if any has struck.
     pub(crate) faults_end: Cell<Option<Time>>,
+    /// The length of the longest outage so far.
+    pub(crate) longest_outage: Cell<Duration>,
     statuses: RefCell<BTreeMap<NodeId, NodeStatus>>,
     /// Announces each change here and in a [`NodeStatus`], across machines.
     changes: Changes,
@@ -107,6 +109,7 @@ impl Lifecycle {
             load_start: Cell::new(Time::ZERO),
             recovery_start: Cell::new(None),
             faults_end: Cell::new(None),
+            longest_outage: Cell::default(),
             changes: Changes::default(),
             formed: RefCell::default(),
             is_setup_complete: Cell::new(false),
@@ -135,7 +138,10 @@ impl Lifecycle {
 
     /// Whether neither the start-up nor a fault explains an error at this time.
     pub(crate) fn is_calm(&self, at: Time) -> bool {
-        self.phase() != Phase::StartUp && (!self.has_fault_struck() || at >= self.healed_at() + SETTLING_TIME)
+        // Pauses between retries grow during an outage, up to about its length.
+        let settled = self.healed_at() + SETTLING_TIME.max(self.longest_outage.get());
+        // Without a start-up, the first election falls into the load.
+        self.phase() != Phase::StartUp && (self.has_start_up && !self.has_fault_struck() || at >= settled)
     }
 
     /// Waits for a condition on the lifecycle.

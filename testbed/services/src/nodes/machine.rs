@@ -92,6 +92,7 @@ impl GuestMachine {
             linux.yield_in(busy.clone());
         }
         deployment.output.restart(address);
+        deployment.kernels.borrow_mut().insert(address, Rc::downgrade(&linux));
         let limited = Rc::clone(&linux);
         let ended = Rc::clone(deployment);
         drop(spawn(async move { ended.control.end_at_limit(exceeded(address, limited.halted().await)) }));

@@ -42,6 +42,7 @@ pub(crate) mod runners;
 pub(crate) mod shell;
 mod stacks;
 pub(crate) mod stalls;
+pub(crate) mod steps;
 pub(crate) mod symptoms;
 pub(crate) mod transcript;
 pub(crate) mod uptime;

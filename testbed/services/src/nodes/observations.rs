@@ -28,6 +28,11 @@ pub(super) fn observe(
 ) {
     // Only nodes have a disk.
     let node = if let Address::Node(node) = machine { node } else { NodeId(0) };
+    if let Some(steps) = &deployment.steps
+        && machine == node.into()
+    {
+        steps.observe(deployment, node, &observation);
+    }
     match observation {
         Observation::Intends { thread, call, path } if machine == node.into() => {
             let sprung = deployment.traps.borrow_mut().on_call(node, thread, call, path);
@@ -124,6 +129,9 @@ pub(super) fn observe(
             record_child_exit(deployment, node, &child)
         }
         Observation::QuietRequest(seconds) => deployment.quiet.request(machine, seconds),
+        Observation::SharesMemory if machine == node.into() => {
+            deployment.report.borrow_mut().sharing_nodes.insert(node);
+        }
         Observation::Progress => deployment.control.alert(),
         _ => {}
     }

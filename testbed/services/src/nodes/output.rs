@@ -37,6 +37,8 @@ pub fn check_pattern(pattern: &str) -> Result<(), String> {
 
 pub(crate) struct OutputLog {
     leader: Option<Regex>,
+    /// The machine whose output has last matched that pattern.
+    pub(super) latest_leader: Cell<Option<Address>>,
     follower: Option<Regex>,
     fail: Vec<Regex>,
     sometimes: Vec<(&'static str, Regex)>,
@@ -72,6 +74,7 @@ impl OutputLog {
             |pattern: &String| Regex::new(pattern).expect("patterns are checked when they are read");
         Self {
             leader: patterns.leader.as_ref().map(compile),
+            latest_leader: Cell::new(None),
             follower: patterns.follower.as_ref().map(compile),
             fail: patterns.fail.iter().map(compile).collect(),
             sometimes: patterns
@@ -165,6 +168,7 @@ impl OutputLog {
                 .unwrap_or(self.term.get().saturating_add(1));
             self.term.set(term.max(self.term.get()));
             self.machines.borrow_mut().entry(machine).or_default().term = term;
+            self.latest_leader.set(Some(machine));
             node.lead(term);
         } else if self.follower.as_ref().is_some_and(|pattern| pattern.is_match(line)) {
             node.follow(led, None);

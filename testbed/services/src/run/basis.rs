@@ -4,12 +4,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Range;
 use std::rc::Rc;
+use std::time::Duration;
 
 use contract::{NodeId, Time};
 use harness::RunSpec;
 use harness::history::records::Records;
-use harness::report::{Basis, BasisFact, FiredFault};
-use harness::spec::plan::{Action, Kind, Limits, Target, Targets, is_of_swarm, origin};
+use harness::report::{Basis, BasisFact, Depth, FiredFault};
+use harness::spec::plan::{Action, Draw, Kind, Limits, Target, Targets, is_of_swarm, origin};
 use harness::text::shown;
 use program::ip_of;
 
@@ -52,6 +53,7 @@ impl BasisReader {
         }
         basis.extend(self.of_faults(fired));
         basis.extend(self.of_connections(fired));
+        basis.set_depth(depth(records, fired));
         basis
     }
 
@@ -86,8 +88,10 @@ impl BasisReader {
     fn have_writes_stopped(&self, records: &Records) -> bool {
         let lifecycle = &self.deployment.lifecycle;
         let (failures, Range { start, end }) = records.last_failed_writes();
-        // A swarm may leave no calm time at the end. But its faults are short, unless they damage a disk.
+        // A swarm may leave no calm time at the end. But each of its faults explains only a part of the run,
+        // unless it damages a disk.
         let is_long = end.since(start) >= end.since(lifecycle.load_start.get()) / 2
+            && end.since(start) >= 3 * lifecycle.longest_outage.get()
             && end >= lifecycle.healed_at()
             && lifecycle.damaged.borrow().is_empty();
         failures >= FAILURES_MIN && (lifecycle.is_calm(end) || is_long)
@@ -310,6 +314,20 @@ impl BasisReader {
 pub(super) fn strikes(fired: &[FiredFault]) -> impl Iterator<Item = (&FiredFault, &Action)> {
     let actions = fired.iter().filter_map(|fault| Some((fault, fault.action.as_ref()?)));
     actions.filter(|(_, action)| action.kind != Kind::Branch)
+}
+
+fn depth(records: &Records, fired: &[FiredFault]) -> Depth {
+    let mut depth = Depth::default();
+    depth.operations = records.invoked.len() as u64;
+    depth.answered = records.answered;
+    outages(fired).for_each(|length| depth.add_outage(length));
+    depth
+}
+
+/// The lengths of the outages.
+pub(super) fn outages(fired: &[FiredFault]) -> impl Iterator<Item = Duration> {
+    let actions = strikes(fired).map(|(_, action)| action).filter(|action| action.kind.is_outage());
+    actions.filter_map(|action| action.lasts.as_ref().map(Draw::max))
 }
 
 fn nodes_of(action: &Action) -> impl Iterator<Item = NodeId> {

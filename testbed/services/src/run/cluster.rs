@@ -24,7 +24,7 @@ use sim::fault::Fault;
 use sim::{Event, Injected, World};
 use timeline::Sentence;
 
-use super::basis::strikes;
+use super::basis::{outages, strikes};
 use super::evidence::Evidence;
 use crate::faults::{self, ServiceFault};
 use crate::nodes::deployment::Deployment;
@@ -89,6 +89,7 @@ impl System for ServiceCluster {
     fn on_faults_changed(&mut self, nemesis: &Nemesis) {
         let lifecycle = &self.deployment.lifecycle;
         lifecycle.damaged.replace(nemesis.extent().damaged);
+        lifecycle.longest_outage.set(outages(nemesis.faults()).max().unwrap_or_default());
         let end = strikes(nemesis.faults()).map(|(fault, action)| fault.at + longest_effect(action)).max();
         if lifecycle.faults_end.replace(end) != end {
             self.deployment.contacts.borrow_mut().close_requests(self.world.now());
@@ -194,6 +195,9 @@ impl Nodes for ServiceCluster {
 
     fn reseed(&mut self, seed: Seed) {
         self.programs.reseed(seed);
+        if self.spec.settings.redraws_at_branches {
+            self.deployment.redraw();
+        }
     }
 
     fn stop(&self, node: NodeId) -> Option<Stop> {

@@ -27,6 +27,7 @@ use crate::nodes::lifecycle::Lifecycle;
 use crate::nodes::node::{self, Console};
 pub use crate::nodes::output::check_pattern;
 use crate::nodes::rehearsal_cache;
+use crate::nodes::steps::StepFeed;
 use crate::protocol::{self, Protocol};
 use crate::suite::Suite;
 pub use crate::suite::folder::check_test_folder;
@@ -100,6 +101,7 @@ fn supervise(
     let records = Rc::clone(&harness.records);
     let mut deployment = Deployment::new(spec, &world, &harness.recorder, keeps_output);
     deployment.traps = Rc::clone(&harness.traps);
+    deployment.steps = StepFeed::of(&harness.coverage, &records);
     deployment.rehearsals = RefCell::new(rehearsals);
     deployment.functions = functions;
     deployment.stalls.tape = Some(tape);

@@ -74,6 +74,10 @@ pub(crate) struct Suite {
     is_patient_seed: bool,
     /// See [`RunSpec::events`].
     events_max: u64,
+    /// Whether a fault has ended a `run`, which must therefore [resume](TestSpec::resumes_run).
+    is_interrupted: Cell<bool>,
+    /// Whether the commands of the load have begun, and have not all ended.
+    is_running: Cell<bool>,
     pub(crate) progress: Cell<Progress>,
     pub(crate) commands: CommandLog,
 }
@@ -113,6 +117,8 @@ impl Suite {
             load_length: run.until.since(Time::ZERO),
             is_patient_seed: run.seed.0 % PATIENT_SEEDS == FIRST_PATIENT_SEED,
             events_max: run.events,
+            is_interrupted: Cell::new(false),
+            is_running: Cell::new(false),
             progress: Cell::new(Progress::Waiting),
             commands: CommandLog::default(),
         }
@@ -128,7 +134,12 @@ impl Suite {
             self.reach(Progress::Prepared);
             deployment.lifecycle.until(|| deployment.lifecycle.phase() != Phase::StartUp).await;
         }
+        // The commands are still running only if their machine went down.
+        if self.is_running.replace(true) {
+            self.is_interrupted.set(self.spec.resumes_run);
+        }
         let is_complete = session.load().await;
+        self.is_running.set(false);
         deployment
             .lifecycle
             .until(|| {
@@ -193,7 +204,8 @@ impl Suite {
             // Their exits are the only verdict.
             return Patience::Whole;
         }
-        match (self.is_patient_seed, has_finally) {
+        // A final check may count on the end of a command that a fault has made start again.
+        match (self.is_patient_seed, has_finally && !self.is_interrupted.get()) {
             (true, _) => Patience::Brief(self.spec.timeout),
             (false, true) => Patience::None,
             (false, false) => Patience::Brief(self.load_length.min(self.spec.timeout)),
@@ -292,9 +304,11 @@ impl Session<'_> {
     }
 
     async fn repeat(&self, step: Step, worker: usize) {
-        while self.suite.is_loading() {
-            self.run(&step, worker).await;
-            if !self.suite.spec.repeats {
+        while self.suite.is_loading() || self.suite.is_interrupted.get() {
+            let is_judged = self.run_here(&step, worker).await;
+            if !is_judged && self.suite.spec.resumes_run {
+                self.suite.is_interrupted.set(true);
+            } else if !self.suite.spec.repeats {
                 return;
             }
             self.suite.pause().await;

@@ -86,7 +86,7 @@ impl Drop for RunningStep<'_> {
 impl Session<'_> {
     /// Runs a command of the load. Its operations are those of the `worker`'s clients. A failure never returns.
     pub(super) async fn run(&self, step: &Step, worker: usize) {
-        self.dispatch(step, async move |session, step| session.run_here(step, worker).await).await;
+        self.dispatch(step, async move |session, step| _ = session.run_here(step, worker).await).await;
     }
 
     /// Runs a command outside the load. A failure never returns.
@@ -107,16 +107,19 @@ impl Session<'_> {
         self.suite.deployment.errands.run_on(node, Box::new(work)).await;
     }
 
-    async fn run_here(&self, step: &Step, worker: usize) {
+    /// Like [`run`](Self::run), on this machine. Returns whether the command's exit was judged.
+    pub(super) async fn run_here(&self, step: &Step, worker: usize) -> bool {
         let disk_errors = || self.suite.deployment.node(step.node).disk_errors;
         let before = disk_errors();
         let mut running = self.start(step, worker).await;
         let exit = running.process.finish().await;
         running.has_exited = true;
         // Only a machine that is not spared has such errors, and a command may give up on them.
-        if exit == Exit::Status(0) || disk_errors() == before {
+        let is_judged = exit == Exit::Status(0) || disk_errors() == before;
+        if is_judged {
             self.judge(&running, exit).await;
         }
+        is_judged
     }
 
     async fn run_here_in_time(&self, step: &Step) {

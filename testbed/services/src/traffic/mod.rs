@@ -8,6 +8,7 @@
 mod connection;
 mod decoder;
 mod http;
+mod kind;
 mod postgres;
 mod redis;
 #[cfg(test)]
@@ -25,6 +26,7 @@ use timeline::{Event, GuestMessage, GuestRecord, Recorder, Timeline, What};
 
 use self::connection::SentSegment;
 use self::decoder::{Decoder, Side};
+pub(crate) use self::kind::message_kind;
 
 struct SentPacket {
     id: u64,

@@ -14,6 +14,8 @@ pub enum AwaitedCall {
     Next(FileCall),
     /// A random call that the fault can affect. A step that the node takes rarely is as likely as a frequent one.
     Rare,
+    /// The call that the fault can affect after so many others. It may lie in the middle of a burst.
+    After(u32),
 }
 
 impl AwaitedCall {
@@ -27,6 +29,7 @@ impl AwaitedCall {
         match self {
             Self::Next(call) => call.name(),
             Self::Rare => "rare",
+            Self::After(_) => "later",
         }
     }
 
@@ -34,10 +37,10 @@ impl AwaitedCall {
     pub fn admits(self, kind: Kind, call: FileCall) -> bool {
         match (self, kind) {
             (Self::Next(awaited), _) => awaited == call,
-            (Self::Rare, Kind::SyncError) => matches!(call, FileCall::Sync | FileCall::SyncFolder),
-            (Self::Rare, Kind::IoError) => call == FileCall::Write,
-            (Self::Rare, Kind::NoSpace) => matches!(call, FileCall::Write | FileCall::Resize),
-            (Self::Rare, _) => true,
+            (_, Kind::SyncError) => matches!(call, FileCall::Sync | FileCall::SyncFolder),
+            (_, Kind::IoError) => call == FileCall::Write,
+            (_, Kind::NoSpace) => matches!(call, FileCall::Write | FileCall::Resize),
+            _ => true,
         }
     }
 }

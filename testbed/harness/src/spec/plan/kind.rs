@@ -188,6 +188,11 @@ impl Kind {
         matches!(self, ClockDrift | Reorder | SlowCpu | SlowDisk | SlowLink | SlowNode | Throttle)
     }
 
+    /// Whether it takes nodes away from the others while it lasts.
+    pub fn is_outage(self) -> bool {
+        self.info().length == Length::Restart || matches!(self, Self::Partition | Self::Clog | Self::Pause)
+    }
+
     /// Whether it affects only messages.
     pub fn is_of_network(self) -> bool {
         self.info().scope != Scope::Nodes || matches!(self, Self::Swizzle | Self::SlowNode | Self::Redeliver)

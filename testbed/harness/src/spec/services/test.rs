@@ -47,6 +47,9 @@ pub struct TestSpec {
     /// Whether a `run` may get time to end even if something else checks the run.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub awaits_run: bool,
+    /// Whether a `run` that a fault has interrupted runs again to its end, even after the load.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub resumes_run: bool,
 }
 
 impl TestSpec {

@@ -2,9 +2,13 @@
 //!
 //! A state is a hash. It stands for a combination of replicas' states (`replicas.rs`), for a near miss
 //! (`hazards.rs`), or for a situation and the magnitude of its count. Collecting states does not change the events of a run.
+//!
+//! A run of Linux programs also has points (`points.rs`). A search may aim faults at those during the run (`steps.rs`).
 
 mod hazards;
+mod points;
 mod replicas;
+mod steps;
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;
@@ -14,7 +18,11 @@ use std::rc::Rc;
 use contract::{NodeId, Time};
 use serde::{Deserialize, Serialize};
 
+use self::points::PointLog;
+pub use self::points::{Channel, NodeStep, NodeTask, Occurrence, Occurrences, Point, SentMessage};
 pub(crate) use self::replicas::GroupCoverage;
+use self::steps::GuideLog;
+pub use self::steps::{AimedFaults, StepGuide};
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::collect;
 use crate::hash;
@@ -76,6 +84,8 @@ struct CoverageCollector {
     /// Returns the time and the number of events. It holds the world, so it is set only while the run goes on.
     clock: Option<Clock>,
     visits: BTreeMap<u64, Visit>,
+    points: PointLog,
+    guide: Option<GuideLog>,
 }
 
 type Clock = Box<dyn Fn() -> (Time, u64)>;
@@ -91,6 +101,8 @@ impl Coverage {
             interest,
             clock: None,
             visits: BTreeMap::new(),
+            points: PointLog::default(),
+            guide: None,
         }))))
     }
 
@@ -120,7 +132,13 @@ impl Coverage {
 
     pub(crate) fn set_clock(&self, clock: Option<Clock>) {
         if let Some(collector) = &self.0 {
-            collector.borrow_mut().clock = clock;
+            let collector = &mut *collector.borrow_mut();
+            // A run that meets a busy loop starts again.
+            if clock.is_some() {
+                collector.points = PointLog::default();
+                collector.guide.iter_mut().for_each(GuideLog::reset);
+            }
+            collector.clock = clock;
         }
     }
 
@@ -130,7 +148,8 @@ impl Coverage {
 
     fn visit_near(&self, state: u64, node: Option<NodeId>, nearness: Nearness) {
         if let Some(collector) = &self.0
-            && let CoverageCollector { interest, clock: Some(clock), visits } = &mut *collector.borrow_mut()
+            && let CoverageCollector { interest, clock: Some(clock), visits, .. } =
+                &mut *collector.borrow_mut()
             && let (at, events) = clock()
             && interest.within.contains(&at)
         {
