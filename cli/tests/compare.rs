@@ -194,18 +194,27 @@ fn early_retries_and_busy_clients_are_told_beside_the_fsyncs() {
 }
 
 #[test]
+fn protocol_without_retries_loses_no_request_at_its_start() {
+    let dir = TestDir::new("compare-start");
+    dir.write("s.toml", "name = 's'\nbudget.time = '3s'\ncluster.clients = 4\nworkload = [{ rate = 100 }]");
+    let compared =
+        dir.line("compare s.toml --vary cluster.protocol=raft,abd --seeds 0..8 --json").exits(0).json();
+    assert_eq!(compared["cells"][1]["metrics"]["total outage"]["value"]["mean"], 0.0, "{compared}");
+}
+
+#[test]
 fn queue_that_outlasts_the_warm_up_decides_no_winner() {
     let dir = TestDir::new("compare-queue");
-    // An operation of ABD that meets a starting node waits for its timeout.
     dir.write(
         "queue.toml",
-        "name = 'queue'\nbudget.time = '5s'\ncluster.clients = 20\nworkload = [{ rate = 100 }]\n\
-         compare.metrics = ['response p99']",
+        "name = 'queue'\nbudget.time = '3s'\ncluster = { nodes = 3, clients = 8 }\ncpu.per-message = '300us'\n\
+         workload = [{ rate = 450 }]\ncompare.metrics = ['response p99']",
     );
-    for (warm_up, is_told) in [("1s", true), ("3s", false)] {
-        let line =
-            format!("compare queue.toml --vary cluster.protocol=raft,abd --set budget.warm-up={warm_up}");
-        let compared = dir.line(&format!("{line} --seeds 0..8")).exits(0);
+    for (warm_up, is_told) in [("600ms", true), ("2s", false)] {
+        let line = format!(
+            "compare queue.toml --vary cluster.protocol=raft,multi-paxos --set budget.warm-up={warm_up}"
+        );
+        let compared = dir.line(&format!("{line} --seeds 0..6")).exits(0);
         let text = compared.out + &compared.err;
         assert_eq!(text.contains("a queue from the start-up outlasts"), is_told, "{text}");
     }

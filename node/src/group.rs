@@ -36,6 +36,7 @@ impl<R: Replica, S: Service, E: Engine, V> Clone for Group<R, S, E, V> {
 }
 
 type BufferedEvents<M> = Vec<(NodeId, PeerEvent<M>)>;
+type BufferedRequests<Q> = Vec<(Address, Request<Q>)>;
 
 pub(crate) struct GroupState<R: Replica, S: Service, E: Engine, V> {
     pub(crate) setup: Setup<R, E, V>,
@@ -53,6 +54,8 @@ pub(crate) struct GroupState<R: Replica, S: Service, E: Engine, V> {
     pub(crate) core: RefCell<Option<RunningGroupState<R, S, E>>>,
     /// Stream events that arrived during recovery, buffered as a listening socket would buffer them.
     early: RefCell<Option<BufferedEvents<R::Message>>>,
+    /// Requests that arrived during recovery. `None` if those are dropped.
+    pub(crate) early_requests: RefCell<Option<BufferedRequests<S::Op>>>,
     failure: RefCell<Option<HostError>>,
     pub(crate) writes: Queue<Write<R>>,
     pub(crate) tasks: Rc<Queue<ApplyJob>>,
@@ -256,6 +259,7 @@ where
             coalescer,
             core: RefCell::new(None),
             early: RefCell::new((profile.channel == Channel::Stream).then(Vec::new)),
+            early_requests: RefCell::new(None),
             failure: RefCell::new(None),
             writes: Queue::default(),
             tasks: Rc::default(),
@@ -358,6 +362,9 @@ where
                 PeerEvent::Disconnect => self.on_disconnect(peer),
             }
         }
+        for (from, request) in self.inner.early_requests.take().into_iter().flatten() {
+            self.on_request(from, request);
+        }
         Ok(())
     }
 
@@ -404,6 +411,10 @@ where
 
     /// Handles a client's request.
     pub(crate) fn on_request(&self, from: Address, request: Request<S::Op>) {
+        if let Some(early) = &mut *self.inner.early_requests.borrow_mut() {
+            let has_room = early.len() < self.inner.setup.options.waiting_requests;
+            return early.extend(has_room.then_some((from, request)));
+        }
         let (id, is_read) = {
             let mut core = self.inner.core.borrow_mut();
             let Some(core) = core.as_mut() else { return };

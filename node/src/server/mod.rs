@@ -96,6 +96,13 @@ where
         (0..count).filter_map(|group| self.group(GroupId(group)))
     }
 
+    /// Keeps the requests for groups that still recover, and serves them afterwards. By default they are dropped.
+    pub fn keep_early_requests(&self) {
+        for group in self.all().filter(|group| group.view().is_none()) {
+            group.inner.early_requests.borrow_mut().get_or_insert_default();
+        }
+    }
+
     /// Asks each group to report.
     fn report(&self) {
         if let Some(placement) = &self.placement {

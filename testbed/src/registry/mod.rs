@@ -65,6 +65,8 @@ pub struct Protocol {
     pub ranges: &'static [(&'static str, &'static str)],
     /// The links between its replicas. `None` for a system that is no protocol.
     pub(crate) channel: Option<Channel>,
+    /// Whether its clients may send a request again.
+    pub(crate) allows_retries: bool,
     pub(crate) options: OptionReader,
     launcher: RunLauncher,
     /// `None` if the system cannot be explored.
@@ -188,6 +190,7 @@ const fn entry(named: Named, launcher: RunLauncher) -> Protocol {
         failures: FailureModel::MINORITY,
         ranges: &[],
         channel: None,
+        allows_retries: true,
         options: OptionReader::OPAQUE,
         launcher,
         #[cfg(feature = "explore")]

@@ -59,6 +59,7 @@ const fn describe<R: Replica>(about: &'static str, run: RunFn) -> Protocol {
         failures: R::FAILURES,
         ranges: R::Options::RANGES,
         channel: Some(R::CHANNEL),
+        allows_retries: R::RETRIES_ARE_SAFE,
         options: OptionReader {
             completed: |given| table(checked_options::<R>(given)),
             suspicion: |given| checked_options::<R>(given).suspicion(),

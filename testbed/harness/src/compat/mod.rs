@@ -151,6 +151,7 @@ impl From<&Plan> for RunSpec {
             load_start: Time::ZERO,
             limits: plan.limits,
             spares_recovery: false,
+            keeps_first_requests: false,
             spares_set_up: false,
             shares_set_up: false,
             spares_quiet_tail: false,

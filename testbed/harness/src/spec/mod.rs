@@ -122,6 +122,9 @@ pub struct RunSpec {
     /// Whether that limit withholds `bit-rot` from a protocol's server until it has read its disk.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_recovery: bool,
+    /// Whether a protocol's servers keep the requests that arrive during their first start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_first_requests: bool,
     /// Whether faults wait while a command's node is being set up.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_set_up: bool,
@@ -226,6 +229,7 @@ impl RunSpec {
             checks,
             passed_over: BTreeSet::new(),
             spares_recovery: false,
+            keeps_first_requests: false,
             spares_set_up: false,
             shares_set_up: false,
             spares_quiet_tail: false,

@@ -133,6 +133,9 @@ impl<R: Replica> System for ProtocolCluster<R> {
         for node in (1..=self.spec.world.nodes).map(NodeId) {
             self.start_server(node);
         }
+        if self.spec.keeps_first_requests {
+            self.servers.iter().flatten().for_each(Server::keep_early_requests);
+        }
         let env = |client| client_env::of_protocol::<R>(self.world.env(client));
         self.clients =
             AnyClient::start_all(&self.spec, &env, self.retries_are_safe, self.store.as_ref(), &self.records);
