@@ -221,6 +221,21 @@ fn queue_that_outlasts_the_warm_up_decides_no_winner() {
 }
 
 #[test]
+fn cache_that_large_pages_have_raised_is_told() {
+    let dir = TestDir::new("compare-cache");
+    dir.write(
+        "pages.toml",
+        "name = 'pages'\nbudget.time = '2s'\ncluster = { nodes = 1, protocol = 'solo', engine = 'btree' }\n\
+         workload = [{ rate = 50 }]\ncompare.metrics = ['throughput']",
+    );
+    for (cache, is_told) in [("128KiB", true), ("512KiB", false)] {
+        let line = format!("compare pages.toml --vary engine.page=4KiB,32KiB --set engine.cache={cache}");
+        let told = notes(&dir.line(&format!("{line} --seeds 0..2 --json")).exits(0).json());
+        assert_eq!(told.contains("32KiB needs a cache of 512KiB"), is_told, "{told}");
+    }
+}
+
+#[test]
 fn slower_variant_does_not_hide_an_outage_behind_its_own_threshold() {
     let dir = TestDir::new("compare-threshold");
     dir.write(

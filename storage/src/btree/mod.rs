@@ -156,6 +156,11 @@ impl BTreeOptions {
     pub fn inline_bytes_max(&self) -> usize {
         cell::max_local(self.page_bytes)
     }
+
+    /// The size of the buffer pool. It exceeds `pool_bytes` if that has too few pages.
+    pub fn actual_pool_bytes(&self) -> usize {
+        self.pool_bytes.max(pool::FRAMES_MIN * self.page_bytes)
+    }
 }
 
 impl TunableOptions for BTreeOptions {

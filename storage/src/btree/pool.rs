@@ -43,7 +43,7 @@ pub(super) struct BufferPool {
 }
 
 /// The minimum capacity: a path through a tree, plus the pages that a split needs.
-const FRAMES_MIN: usize = 16;
+pub(super) const FRAMES_MIN: usize = 16;
 
 impl BufferPool {
     pub(super) fn new(bytes: usize, page_bytes: usize) -> Self {

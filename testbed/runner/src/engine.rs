@@ -39,7 +39,7 @@ pub(crate) fn options(spec: &RunSpec) -> AnyOptions {
 pub fn memory(engine: &EngineSpec) -> Option<(usize, usize)> {
     match tuned(engine, Bugs(None)) {
         AnyOptions::Lsm(options) => Some((options.memtable_bytes, options.block_cache_bytes)),
-        AnyOptions::BTree(options) => Some((0, options.pool_bytes)),
+        AnyOptions::BTree(options) => Some((0, options.actual_pool_bytes())),
         AnyOptions::LogStore(_) => None,
     }
 }

@@ -16,7 +16,7 @@ use super::wording::{figure, grouped, listed};
 use crate::plan::WorkloadPlan;
 use crate::registry::{self, Protocol};
 use crate::report::Availability;
-use crate::units::{format_duration, parse_duration};
+use crate::units::{format_bytes, format_duration, parse_duration};
 
 const SPEED: &[&str] = &["throughput", "dropped", "response p50", "service p50"];
 const TAIL: &[&str] = &["response p99", "service p99"];
@@ -26,7 +26,7 @@ const RECOVERY: &[&str] = &["elections", "catch-up"];
 const TRAFFIC: &[&str] = &["messages per operation", "bytes per operation"];
 const SYNCS: &[&str] = &["fsyncs per operation"];
 const SPACE: &[&str] = &["write amplification", "read amplification", "space amplification"];
-/// A cause that adds work may change any metric.
+/// A cause that changes the work may change any metric.
 const ANY: &[&[&str]] = &[];
 
 /// The size of a preloaded key in an engine. Other keys are a little shorter.
@@ -62,6 +62,7 @@ const CAUSES: &[Cause] = &[
     (&[SPEED, TAIL], free_reads),
     (&[SPEED, TAIL, SPACE], compression),
     (&[SPACE], overflow_pages),
+    (ANY, raised_cache),
     (&[SPEED, TAIL, &["read amplification"]], compaction_cycle),
 ];
 
@@ -334,6 +335,17 @@ fn overflow_pages(ranked: &Ranked<'_>) -> Option<String> {
         "the B-tree gives each value of {} bytes or more a page of its own. A larger `engine.page` raises that limit.",
         smallest - KEY_BYTES
     ))
+}
+
+fn raised_cache(ranked: &Ranked<'_>) -> Option<String> {
+    ranked.indices.iter().find_map(|variant| {
+        let engine = &ranked.specs[*variant].engine;
+        let (_, cache) = registry::engine_memory(engine)?;
+        let name = listed(&ranked.variants.names_of(&[*variant]));
+        let size = format_bytes(cache as u64);
+        (cache > engine.cache_bytes?)
+            .then(|| format!("{name} needs a cache of {size}, and gets that. Raise `engine.cache`."))
+    })
 }
 
 fn compaction_cycle(ranked: &Ranked<'_>) -> Option<String> {

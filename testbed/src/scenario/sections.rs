@@ -173,7 +173,8 @@ section! {
         "page" page: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Size of an LSM tree's base level. That is the first below level 0. The default is 8MiB.
         "level" level: Option<WithSpan<RandomizableField<ByteSize>>>,
-        /// Memory for pages or blocks. The default is 8MiB for a B-tree and 1MiB for an LSM tree.
+        /// Memory for pages or blocks. The default is 8MiB for a B-tree and 1MiB for an LSM tree. A B-tree keeps at least 16
+        /// pages.
         "cache" cache: Option<WithSpan<RandomizableField<ByteSize>>>,
         /// Entries applied between two flushes. Only flushed entries can leave the log. The default is 256.
         "flush-every" flush_every: Option<WithSpan<RandomizableField<u32>>>,
