@@ -16,6 +16,8 @@ use crate::units::format_duration;
 const EQUAL_MEMORY: &str = "engine.memory=2MiB";
 /// Each seed puts the first leader of all variants in one place.
 const RANDOM_LEADER: &str = "cluster.first-leader=random";
+/// A client that cannot retry would otherwise wait for its timeout, far into the measurements.
+const KEPT_REQUESTS: &str = "cluster.keep-first-requests=true";
 
 /// The overrides that make a comparison fair. None overrides a key that a cell gives. `specs` has one run of each cell.
 pub fn fair_settings(cells: &[Cell], specs: &[RunSpec]) -> Vec<String> {
@@ -27,6 +29,10 @@ pub fn fair_settings(cells: &[Cell], specs: &[RunSpec]) -> Vec<String> {
     }
     if scenarios().all(leaves_leader_open) && scenarios().any(Scenario::has_unequal_nodes) {
         settings.push(RANDOM_LEADER.to_owned());
+    }
+    let lacks_retries = specs.iter().any(|spec| registry::lacks_retries(&spec.system.name));
+    if lacks_retries && scenarios().all(|it| it.file.cluster.keeps_first_requests.is_none()) {
+        settings.push(KEPT_REQUESTS.to_owned());
     }
     if specs.iter().all(|spec| spec.warm_up.is_none()) {
         let length = longer_warm_up(specs).map(format_duration);

@@ -175,8 +175,8 @@ impl Scenario {
             let memory = file.cpu.memory.as_ref().map(|given| choices.make("cpu.memory", &given.value).0);
             spec.settings.guest_memory = memory.and_then(NonZeroU64::new);
         }
-        // Otherwise the first clients would wait for their timeouts, and the measurements would include that.
-        spec.keeps_first_requests = registry::find(&spec.system.name).is_some_and(|it| !it.allows_retries);
+        spec.keeps_first_requests =
+            cluster.keeps_first_requests == Some(true) && registry::lacks_retries(&spec.system.name);
         spec.settings.start_date = file.clock.start.map(|date| date.unix_seconds);
         spec.settings.sync_covers_name = file.disk.sync_covers_name;
         spec.settings.node_disks =

@@ -226,6 +226,11 @@ pub(crate) fn is_protocol(name: &str) -> bool {
     find(name).is_some_and(|system| system.channel.is_some())
 }
 
+/// Whether the clients of a protocol never send a request again.
+pub(crate) fn lacks_retries(name: &str) -> bool {
+    find(name).is_some_and(|system| !system.allows_retries)
+}
+
 /// Why the nodes of a system cannot have SQL clients. `None` if they can.
 pub(crate) fn why_no_sql(name: &str) -> Option<&'static str> {
     match find(name)?.launcher {

@@ -133,6 +133,9 @@ section! {
         /// The place of a protocol's first leader: a node, a named zone, `random` or `any`. Except with `any`, each seed
         /// renumbers the nodes to put it there. The default is `any`, and `random` in a comparison whose nodes differ.
         "first-leader" first_leader: Option<WithSpan<String>>,
+        /// Whether a protocol without retries serves the requests that arrive during its first start. By default it
+        /// does only in a comparison.
+        "keep-first-requests" keeps_first_requests: Option<bool>,
         /// The key-value service: `kv`, or `multi` as on real servers. The default is `kv`.
         "service" service: Option<WithSpan<RandomizableField<ValidatedName<Services>>>>,
         /// The behaviour of sockets and writes. Either `simple` or `linux`. The default is `linux` for Linux programs and on tokio.
