@@ -12,6 +12,7 @@ use crate::measure::Expectation;
 use crate::plan::{Core, Liveness, Sometimes};
 use crate::programs::SetupSummary;
 use crate::registry::{self, STABILITY};
+use crate::scenario::fault::SwarmFit;
 use crate::scenario::{Scenario, maelstrom};
 use crate::spec::{CommandSpec, ReadBackSpec, RecoverySpec, SystemSpec};
 use crate::usual::UsualClaim;
@@ -66,6 +67,9 @@ impl Scenario {
             recovery.ends_load = true;
             recovery.ends_after.get_or_insert(TAIL_MIN);
         }
+        // Faults that wait for calls can strike every write of a short run.
+        recovery.awaits_write =
+            self.has_clients() && self.swarm.as_ref().is_some_and(|it| it.fit != SwarmFit::None);
         let has_services = self.commands().is_some_and(|it| it.fixed_nodes().is_some());
         recovery.stays_up = has_services;
         recovery.grants_quiet = has_services;

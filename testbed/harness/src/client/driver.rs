@@ -15,6 +15,9 @@ use crate::spec::RunSpec;
 use crate::spec::arrivals::{Arrivals, arrivals_of_client};
 use crate::workload::{self, FinalStep, Workload};
 
+/// The load goes on for at most this long while no write is acknowledged.
+const WRITE_PATIENCE: Duration = Duration::from_secs(10);
+
 /// How often a client looks whether the system is ready.
 const READY_POLL: Duration = Duration::from_millis(5);
 /// How long after the end of the load it still looks. A node that cannot start ends the run sooner, unless a fault
@@ -77,8 +80,12 @@ impl<M: Clock> Driver<M> {
         for (number, due) in (0..).zip(Arrivals::new(&self.spec, self.me).times()) {
             // A skipped arrival has its timer too, so that a shrunk run stays close to its original.
             self.machine.sleep_until(due.min(end)).await;
-            if self.machine.now() >= self.records.borrow().early_load_end.unwrap_or(end) {
-                return;
+            let end = self.records.borrow().early_load_end.unwrap_or(end);
+            if self.machine.now() >= end {
+                if !self.awaits_write() || due.max(self.machine.now()) >= end + WRITE_PATIENCE {
+                    return;
+                }
+                self.machine.sleep_until(due).await;
             }
             if only.as_ref().is_some_and(|only| !only.contains(&number)) {
                 continue;
@@ -88,6 +95,12 @@ impl<M: Clock> Driver<M> {
                 self.perform(request, agenda, client).await;
             }
         }
+    }
+
+    /// Whether the faults may have foiled every write so far. The run would then prove nothing.
+    fn awaits_write(&self) -> bool {
+        let records = self.records.borrow();
+        self.spec.recovery.awaits_write && records.written.invoked > 0 && !records.has_acknowledged_write()
     }
 
     async fn end_workload<O: Recordable>(&self, agenda: &mut Agenda<O>, client: &mut impl Client<O>) {

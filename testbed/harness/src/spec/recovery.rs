@@ -22,6 +22,9 @@ pub struct RecoverySpec {
     /// Whether [`ends_after`](Self::ends_after) also ends a load that final reads follow.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub ends_load: bool,
+    /// Whether the load outlasts its time until a write is acknowledged.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_write: bool,
     /// Whether each service must stay up for some time after the faults.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub stays_up: bool,
