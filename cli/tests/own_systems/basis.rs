@@ -137,7 +137,8 @@ fn sweep_whose_test_never_finishes_is_inconclusive() {
     let Some(dir) = scenario("never-judged", "") else { return };
     let keys = "fault = [{ kind = 'kill', target = 'test', at = '1s', restart-after = '1h' }]\n\
                 test = { run = 'sh -c \"sleep 1.5; exit 1\"', spared = false }";
-    has(&run(&dir, keys).exits(0).out, &["warning no check of the test finished"]);
+    // A test without services would run again.
+    has(&run(&dir, &format!("{keys}\n{IDLE}")).exits(0).out, &["warning no check of the test finished"]);
     has(
         &dir.line("sweep s.toml --seeds 0..2").exits(3).out,
         &["inconclusive: no check of the test finished"],

@@ -51,7 +51,7 @@ use self::places::LivePlaces;
 use self::round::TrialPlan;
 use self::sites::SiteBook;
 use self::strike::StruckMoment;
-use self::tour::Tour;
+use self::tour::{Tour, TourLog};
 pub use self::trial::Trial;
 use crate::plan::{AwaitedCall, Kind, Target, is_of_swarm};
 use crate::planning::branch::{FiredScheduleEntry, strikes};
@@ -194,26 +194,26 @@ impl<'a> Hunt<'a> {
     ) -> Result<(), Unfinished> {
         let spec = &drawn.spec;
         let coverage = Coverage::new(drawn.interest());
+        let log = TourLog::default();
         if let Some(tour) = drawn.tour.clone() {
-            coverage.set_guide(Box::new(move || tour.clone().guide()));
+            let log = log.clone();
+            coverage.set_guide(Box::new(move || tour.clone().guide(log.clone())));
         }
         let mut context = RunContext::default();
         context.coverage = coverage.clone();
         let mut run = run_spec_within(spec, context, exceeded)?;
-        for aimed in coverage.take_aimed() {
-            if let Some(first) = aimed.faults.first().and_then(ScheduleEntry::fault)
-                && run.strikes().any(|fault| fault.name == first.name)
-            {
-                trial.struck_points.push((aimed.point, first.action.kind));
-            }
-            trial.aimed_faults.extend(aimed.faults);
+        trial.aimed_faults = coverage.take_aimed();
+        for strike in log.0.borrow().iter().filter(|it| run.strikes().any(|fault| fault.name == it.name)) {
+            trial.struck_points.push((strike.point.clone(), strike.blow.kind()));
         }
-        if run.ending == Ending::Passed {
-            self.add_lessons(trial, drawn, &run, &coverage);
-        } else if run.ending.violation().is_some() && (!spec.has_overtime() || drawn.tour.is_some()) {
-            // A replay never stops early, as a run with coverage may. It may also order a tour's simultaneous faults
-            // differently.
-            run = run_spec_within(&with_aimed_faults(spec.clone(), trial), RunContext::default(), exceeded)?;
+        match &run.ending {
+            Ending::Passed => self.add_lessons(trial, drawn, &run, &coverage),
+            Ending::Violation(_) if drawn.tour.is_some() => run = repeat_tour(spec, trial, &log, exceeded)?,
+            // A run that collects coverage may stop early, and a replay never does.
+            Ending::Violation(_) if !spec.has_overtime() => {
+                run = run_spec_within(spec, RunContext::default(), exceeded)?
+            }
+            _ => {}
         }
         if let (TrialPlan::Strike(strike), Some(moment)) = (plan, &drawn.strike) {
             let has_struck = run.strikes().any(|fault| fault.name == moment.name);
@@ -447,6 +447,25 @@ fn short_seed(swarm: &SwarmSpec, mut seed: Seed, rng: &mut impl Rng) -> Seed {
         seed = Seed(rng.random::<u32>().into());
     }
     seed
+}
+
+/// Repeats a failed tour as its replay will. Its faults wait for their calls, if it still fails then.
+fn repeat_tour(
+    spec: &RunSpec,
+    trial: &mut Trial,
+    log: &TourLog,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    let timed = std::mem::take(&mut trial.aimed_faults);
+    trial.aimed_faults =
+        timed.iter().map(|entry| log.awaiting_its_call(entry).unwrap_or_else(|| entry.clone())).collect();
+    let run = run_spec_within(&with_aimed_faults(spec.clone(), trial), RunContext::default(), exceeded)?;
+    if run.ending.violation().is_some() {
+        return Ok(run);
+    }
+    // Two threads may have made such a call in the same instant.
+    trial.aimed_faults = timed;
+    run_spec_within(&with_aimed_faults(spec.clone(), trial), RunContext::default(), exceeded)
 }
 
 fn with_aimed_faults(mut spec: RunSpec, trial: &Trial) -> RunSpec {

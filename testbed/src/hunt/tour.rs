@@ -5,19 +5,21 @@
 //! A tour's tactics are equally frequent. The steps share the strikes of a tactic equally, and the points share those of
 //! a step. So a rare point is struck as often as a frequent one.
 
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
+use std::rc::Rc;
 use std::time::Duration;
 
 use contract::{NodeId, Time};
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
-use run::coverage::{NodeTask, Occurrence, Point, StepGuide};
+use run::coverage::{NodeStep, NodeTask, Occurrence, Point, StepGuide};
 
 use super::blow::{Blow, BlowPlanner, length};
 use super::sites::{Family, family_of};
 use super::tally::{Itinerary, Tactic, plain};
-use crate::plan::{Action, Kind};
+use crate::plan::{Action, AwaitedCall, Kind, Trigger};
 use crate::planning::fit::spread;
 use crate::spec::ScheduleEntry;
 
@@ -64,6 +66,30 @@ const VOLLEY: Style = Style {
     density: 6.0,
     sequels: [(Sequel::Chain, 3), (Sequel::Rest, 7), (Sequel::Aftermath, 1), (Sequel::LateAftermath, 1)],
 };
+
+/// A blow that a tour has dealt.
+pub(super) struct TourStrike {
+    pub(super) point: Point,
+    pub(super) blow: Blow,
+    /// The name of its fault.
+    pub(super) name: String,
+}
+
+/// The strikes of a tour, which its trial reads afterwards.
+#[derive(Clone, Default)]
+pub(super) struct TourLog(pub(super) Rc<RefCell<Vec<TourStrike>>>);
+
+impl TourLog {
+    /// Lets a fault that has struck a call wait for that call. It then names the call, and meets it after shrinking.
+    pub(super) fn awaiting_its_call(&self, entry: &ScheduleEntry) -> Option<ScheduleEntry> {
+        let mut fault = entry.fault()?.clone();
+        let strikes = self.0.borrow();
+        let strike = strikes.iter().find(|it| it.name == fault.name && it.blow != Blow::LatePowerLoss)?;
+        let NodeStep::File(call, _) = strike.point.step else { return None };
+        fault.trigger = Trigger::At(Time(entry.time()?.0.checked_sub(1)?));
+        Some(ScheduleEntry::BeforeCall { call: AwaitedCall::Next(call), fault })
+    }
+}
 
 /// The latest strike, if no aftermath has followed it.
 #[derive(Clone)]
@@ -122,11 +148,13 @@ impl Tour {
         }
     }
 
-    pub(super) fn guide(mut self) -> StepGuide {
-        Box::new(move |point, occurrence| self.on_step(point, occurrence))
+    pub(super) fn guide(mut self, log: TourLog) -> StepGuide {
+        // A run that meets a busy loop starts again, with a new guide.
+        log.0.take();
+        Box::new(move |point, occurrence| self.on_step(point, occurrence, &log))
     }
 
-    fn on_step(&mut self, point: &Point, occurrence: &Occurrence) -> Vec<ScheduleEntry> {
+    fn on_step(&mut self, point: &Point, occurrence: &Occurrence, log: &TourLog) -> Vec<ScheduleEntry> {
         let known = self.planner.spec.schedule.len();
         let now = occurrence.at;
         let blows = self.count(point, occurrence);
@@ -138,6 +166,10 @@ impl Tour {
             && let Some(blow) = self.draw_blow(&blows, point, now)
         {
             self.strike(blow, point, occurrence);
+            let fault = self.planner.spec.schedule.get(known).and_then(ScheduleEntry::fault);
+            let strike =
+                fault.map(|fault| TourStrike { point: point.clone(), blow, name: fault.name.clone() });
+            log.0.borrow_mut().extend(strike);
         }
         self.planner.spec.schedule[known..].to_vec()
     }

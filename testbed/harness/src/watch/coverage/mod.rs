@@ -22,7 +22,7 @@ use self::points::PointLog;
 pub use self::points::{Channel, NodeStep, NodeTask, Occurrence, Occurrences, Point, SentMessage};
 pub(crate) use self::replicas::GroupCoverage;
 use self::steps::GuideLog;
-pub use self::steps::{AimedFaults, StepGuide};
+pub use self::steps::StepGuide;
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::collect;
 use crate::hash;

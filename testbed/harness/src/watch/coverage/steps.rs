@@ -14,19 +14,11 @@ use crate::spec::ScheduleEntry;
 /// Sees each step of a run. It returns the faults to add, none of them earlier than the step.
 pub type StepGuide = Box<dyn FnMut(&Point, &Occurrence) -> Vec<ScheduleEntry>>;
 
-/// The faults that a guide has added at one step.
-#[non_exhaustive]
-pub struct AimedFaults {
-    /// The step's point.
-    pub point: Point,
-    /// The faults, in the time of the spec.
-    pub faults: Vec<ScheduleEntry>,
-}
-
 pub(super) struct GuideLog {
     new_guide: Box<dyn Fn() -> StepGuide>,
     guide: Option<StepGuide>,
-    aimed: Vec<AimedFaults>,
+    /// The faults that it has added, in the time of the spec.
+    aimed: Vec<ScheduleEntry>,
 }
 
 impl GuideLog {
@@ -39,9 +31,7 @@ impl GuideLog {
         let faults = self.guide.get_or_insert_with(&self.new_guide)(point, occurrence);
         let wake = |fault: &ScheduleEntry| Some((fault.time()?.since(occurrence.at), fault.id()));
         let wakes = Vec::from_iter(faults.iter().filter_map(wake));
-        if !faults.is_empty() {
-            self.aimed.push(AimedFaults { point: point.clone(), faults });
-        }
+        self.aimed.extend(faults);
         wakes
     }
 }
@@ -95,7 +85,7 @@ impl Coverage {
     }
 
     /// Takes the faults that the guide has added.
-    pub fn take_aimed(&self) -> Vec<AimedFaults> {
+    pub fn take_aimed(&self) -> Vec<ScheduleEntry> {
         let log = self.0.as_ref().and_then(|collector| collector.borrow_mut().guide.take());
         log.map(|log| log.aimed).unwrap_or_default()
     }
@@ -103,8 +93,7 @@ impl Coverage {
     /// The fault with an id, if the guide has added it.
     pub(crate) fn aimed_fault(&self, id: u32) -> Option<ScheduleEntry> {
         let collector = self.0.as_ref()?.borrow();
-        let mut faults = collector.guide.as_ref()?.aimed.iter().flat_map(|aimed| &aimed.faults);
-        faults.rfind(|fault| fault.id() == id).cloned()
+        collector.guide.as_ref()?.aimed.iter().rfind(|fault| fault.id() == id).cloned()
     }
 
     fn step(&self, take: impl FnOnce(&mut PointLog, Time) -> (Point, Occurrence)) -> Wakes {
