@@ -98,5 +98,5 @@ pub use observer::{ChildExit, Observation, Observer, STOP_FAULTS};
 pub use process::Exit;
 pub use scheduler::guest_cpu_time;
 pub use snapshot::MachineSnapshot;
-pub use trace::{can_hide_rdrand, cpu_model, missing_cpu_features};
+pub use trace::{can_hide_rdrand, cpu_model, missing_cpu_features, once_a_tick};
 pub use waits::{Awaited, ThreadWait};

@@ -16,6 +16,7 @@ mod stack;
 mod start;
 mod sys;
 mod tracee;
+mod traps;
 mod vdso;
 mod voidstar;
 
@@ -32,4 +33,5 @@ pub(crate) use pin::CorePin;
 pub(crate) use start::{STACK_BYTES, WATCHDOG_PERIOD};
 pub(crate) use sys::raise_descriptor_limit;
 pub(crate) use tracee::{Stop, Tracee};
+pub use traps::once_a_tick;
 pub(crate) use voidstar::voidstar_library;

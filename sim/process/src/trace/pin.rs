@@ -9,6 +9,8 @@ use std::rc::{Rc, Weak};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
 
+use super::traps::GuestTraps;
+
 thread_local! {
     static CURRENT: RefCell<Weak<CorePin>> = const { RefCell::new(Weak::new()) };
 }
@@ -17,6 +19,8 @@ thread_local! {
 pub(crate) struct CorePin {
     before: CpuSet,
     _seat: UnixDatagram,
+    /// They matter only while the thread and its guests share a core.
+    _traps: Option<GuestTraps>,
 }
 
 impl CorePin {
@@ -39,7 +43,7 @@ impl CorePin {
         let mut only = CpuSet::new();
         only.set(core)?;
         sched_setaffinity(Pid::from_raw(0), &only)?;
-        Ok(Self { before, _seat: seat })
+        Ok(Self { before, _seat: seat, _traps: GuestTraps::new() })
     }
 }
 

@@ -20,6 +20,7 @@ use syscalls::Sysno;
 use super::image::Image;
 use super::page::{PAGE_ADDRESS, SCRATCH_BYTES, SharedPage, VDSO_AT};
 use super::tracee::{SYSCALL_BYTES, Tracee, path_for_guests};
+use super::traps::ARCH_SET_CPUID;
 use super::{can_hide_rdrand, sys, vdso};
 use crate::abi::{Ptr, SignalEvent, TimeStruct as _, TimerSetting, Timespec};
 
@@ -28,9 +29,6 @@ pub(crate) const STACK_BYTES: u64 = 8 << 20;
 
 /// It is short enough that a guest cannot take much memory in between.
 pub(crate) const WATCHDOG_PERIOD: Duration = Duration::from_millis(20);
-
-/// From `asm/prctl.h`.
-const ARCH_SET_CPUID: u64 = 0x1012;
 
 /// `struct sock_fprog` of `include/uapi/linux/filter.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]

@@ -1,4 +1,4 @@
-//! The only unsafe code of this crate: calls that `nix` lacks, or offers only for the classic signals.
+//! Calls that `nix` lacks, or offers only for the classic signals.
 
 #![expect(unsafe_code, reason = "each block has its proof")]
 

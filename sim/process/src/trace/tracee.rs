@@ -20,7 +20,7 @@ use super::breakpoint::RESUME_FLAG;
 use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
 use super::stack::AuxiliaryValue;
 use super::sys::{self, Until};
-use super::{cpu, vdso};
+use super::{cpu, traps, vdso};
 use crate::abi::{Limit, Ptr, SignalRecord};
 
 /// The length of the instruction `syscall`.
@@ -79,6 +79,7 @@ impl Tracee {
 
     /// Resumes the thread until its next stop, and returns the status.
     fn step(&self, until: Until, signal: i32) -> nix::Result<i32> {
+        traps::renew();
         sys::resume(self.thread, until, signal)?;
         let status = sys::wait(self.thread)?;
         self.is_reaped.set(!libc::WIFSTOPPED(status));

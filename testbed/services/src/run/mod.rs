@@ -83,6 +83,7 @@ fn supervise(
 ) -> Attempt {
     let commands = spec.system.commands.as_deref().expect("a run of commands needs a spec with commands");
     let _mask = Mask::of(commands.secrets());
+    let exceeded = &mut process::once_a_tick(exceeded);
     let activities = context.activities.clone();
     if let Some(activities) = &activities {
         let in_set_up = |node| NodeActivity::new(spec.node_names().of(node), NodeStage::SetUp);
