@@ -80,6 +80,7 @@ impl Scenario {
         let is_on = self.file.check.read_back.unwrap_or(runs_commands);
         let mut read_back = ReadBackSpec::default();
         read_back.after_restarts = is_on;
+        read_back.after_failovers = is_on && self.commands().is_some_and(|it| it.output.leader.is_some());
         read_back.at_end = is_on;
         read_back.awaits_writes = is_on;
         read_back

@@ -2,8 +2,8 @@
 //!
 //! | Read | When | Shows |
 //! |---|---|---|
-//! | guard | before the first write of a key since a node stopped or started | a loss that the write would hide |
-//! | visit | soon after a restart, through that node | a loss at a node that all clients have left |
+//! | guard | before the first write of a key since a node stopped, started or took the lead | a loss that the write would hide |
+//! | visit | soon after a restart or a failover, through that node | a loss at a node that all clients have left |
 //! | final | after the load, through every node | a loss that no drawn read has met |
 
 use std::collections::VecDeque;
@@ -16,7 +16,7 @@ use contract::{ClientId, NodeId, Outcome, Time};
 use super::NodeRing;
 use super::final_reads::{self, FinalRead, FinalReads};
 use crate::history::records::SharedRecords;
-use crate::history::restarts::Visit;
+use crate::history::restarts::{FAILOVER_KEYS, Visit};
 use crate::history::written::WrittenKey;
 use crate::spec::{ReadBackSpec, RunSpec};
 use crate::workload::transactions::{self, TransactionProgram};
@@ -24,8 +24,6 @@ use crate::workload::{self, Arrival, FinalStep, Operation, Workload};
 
 /// The arrival number of the final reads. No run goes without them.
 pub const FINAL: u64 = u32::MAX as u64;
-/// A visit reads this many of the keys that its client has written last.
-const VISIT_KEYS: usize = 8;
 /// How often a client looks whether the others' last operations have ended.
 const WRITES_POLL: Duration = Duration::from_millis(10);
 
@@ -157,7 +155,8 @@ impl<O: Operation> Agenda<O> {
     fn next_visit(&mut self, now: Time) -> Option<(WrittenKey, Reason)> {
         if self.visit_reads.is_empty() && !self.nodes.is_empty() && !self.recent_keys.is_empty() {
             let visit = self.records.borrow_mut().restarts.take_visit(now, &self.nodes)?;
-            self.visit_reads = self.recent_keys.iter().map(|key| (visit, key.clone())).collect();
+            self.visit_reads =
+                self.recent_keys.iter().take(visit.keys).map(|key| (visit, key.clone())).collect();
         }
         self.visit_reads.pop().map(|(visit, key)| (key, Reason::Visit(visit)))
     }
@@ -183,7 +182,7 @@ impl<O: Operation> Agenda<O> {
         }
         self.recent_keys.retain(|recent| *recent != key);
         self.recent_keys.push_front(key);
-        self.recent_keys.truncate(VISIT_KEYS);
+        self.recent_keys.truncate(FAILOVER_KEYS);
     }
 
     fn read(&mut self, key: &WrittenKey, reason: Reason, arrival: u64) -> Request<O> {

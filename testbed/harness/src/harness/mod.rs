@@ -405,6 +405,11 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                 if let Some(limit) = exceeded() {
                     return Some(EarlyStopReason::Limit(limit));
                 }
+                if spec.read_back.after_failovers
+                    && let Some(leader) = system.leader()
+                {
+                    records.borrow_mut().restarts.observe_leader(world.now(), leader);
+                }
             }
             let spec_time = || Time::ZERO + world.now().since(spec.load_start);
             if limit::is_due(events) && interest.as_ref().is_some_and(|it| it.within.contains(&spec_time())) {

@@ -1,4 +1,4 @@
-//! The stops and starts of nodes, as far as the read-back needs them.
+//! The stops and starts of nodes and the changes of their leader, as far as the read-back needs them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,10 +10,17 @@ use contract::{NodeId, Time};
 const VISIT_DELAYS: [Duration; 4] =
     [Duration::from_millis(50), Duration::from_millis(200), Duration::from_secs(1), Duration::from_secs(3)];
 
-/// An attempt to read through a restarted node.
+/// The visit of a restarted node reads this many of the keys that its client has written last.
+const RESTART_KEYS: usize = 8;
+/// That of a new leader looks further back. The node may have been damaged several failovers ago.
+pub(crate) const FAILOVER_KEYS: usize = 20;
+
+/// An attempt to read through a node that has restarted, or has begun to lead.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Visit {
     pub(crate) node: NodeId,
+    /// The number of keys to read.
+    pub(crate) keys: usize,
     due: Time,
     attempt: usize,
 }
@@ -22,6 +29,8 @@ pub(crate) struct Visit {
 pub(crate) struct Restarts {
     stops: u64,
     starts: u64,
+    failovers: u64,
+    leader: Option<NodeId>,
     down: BTreeSet<NodeId>,
     visits: BTreeMap<NodeId, Visit>,
 }
@@ -29,18 +38,25 @@ pub(crate) struct Restarts {
 impl Restarts {
     /// Rises whenever data may have been lost. A stop counts too, because another node may take over.
     pub(crate) fn epoch(&self) -> u64 {
-        self.stops + self.starts
+        self.stops + self.starts + self.failovers
     }
 
     /// Learns the number of stops so far, and the nodes that are down now.
     pub(crate) fn observe(&mut self, now: Time, stops: u64, down: BTreeSet<NodeId>) {
         for node in &self.down - &down {
             self.starts += 1;
-            self.plan_visit(now, node, 0);
+            self.plan_visit(now, node, RESTART_KEYS, 0);
         }
         self.visits.retain(|node, _| !down.contains(node));
         self.stops = stops;
         self.down = down;
+    }
+
+    pub(crate) fn observe_leader(&mut self, now: Time, leader: NodeId) {
+        if self.leader.replace(leader).is_some_and(|earlier| earlier != leader) {
+            self.failovers += 1;
+            self.plan_visit(now, leader, FAILOVER_KEYS, 0);
+        }
     }
 
     /// A visit to one of these nodes that is due.
@@ -50,12 +66,12 @@ impl Restarts {
     }
 
     pub(crate) fn retry_visit(&mut self, now: Time, failed: Visit) {
-        self.plan_visit(now, failed.node, failed.attempt + 1);
+        self.plan_visit(now, failed.node, failed.keys, failed.attempt + 1);
     }
 
-    fn plan_visit(&mut self, now: Time, node: NodeId, attempt: usize) {
+    fn plan_visit(&mut self, now: Time, node: NodeId, keys: usize, attempt: usize) {
         if let Some(delay) = VISIT_DELAYS.get(attempt) {
-            self.visits.insert(node, Visit { node, due: now + *delay, attempt });
+            self.visits.insert(node, Visit { node, keys, due: now + *delay, attempt });
         }
     }
 }

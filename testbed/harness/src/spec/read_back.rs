@@ -9,6 +9,9 @@ use serde::{Deserialize, Serialize};
 pub struct ReadBackSpec {
     /// After a node has stopped or started, before a key is written again.
     pub after_restarts: bool,
+    /// After a new leader has taken over, through that node.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub after_failovers: bool,
     /// After the load, through every node.
     pub at_end: bool,
     /// Whether those reads wait while another client may still get the run's first acknowledgement.
