@@ -7,13 +7,14 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use run::coverage::{Channel, NodeStep, Occurrence, Point};
+use serde::{Deserialize, Serialize};
 use sim::fault::FileCall;
 
 use crate::plan::{
-    Action, AwaitedCall, Draw, Kind, PlannedFault, Setting, Shape, Target, Targets, Trigger, Word,
+    Action, AwaitedCall, Draw, Kind, Measure, PlannedFault, Setting, Shape, Target, Targets, Trigger, Word,
     is_of_swarm, swarm_name,
 };
-use crate::planning::fit::longest;
+use crate::planning::fit::{longest, spread};
 use crate::planning::schedule::{fail_the_call, usual};
 use crate::scenario::fault::{SwarmFit, SwarmSpec};
 use crate::spec::{Exposure, RunSpec, ScheduleEntry};
@@ -21,8 +22,14 @@ use crate::spec::{Exposure, RunSpec, ScheduleEntry};
 /// A read fails only if the error is in force at its end. A hard disk takes about this long.
 const READ_TIME: Duration = Duration::from_millis(20);
 
+/// The kinds of a fault that lasts for a whole tour.
+const BACKGROUNDS: [Kind; 6] = {
+    use Kind::{Duplicate, Loss, Reorder, SlowDisk};
+    [Loss, Loss, Reorder, Reorder, Duplicate, SlowDisk]
+};
+
 /// A way to strike a step.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(super) enum Blow {
     /// The step never happens.
     Kill,
@@ -43,25 +50,35 @@ pub(super) enum Blow {
 }
 
 impl Blow {
-    /// Those that fit a step, the likeliest first.
-    fn of(point: &Point, is_to_node: bool, is_to_peer: bool) -> &'static [Self] {
+    /// Those that fit a step, each with its *promise*: its relative chance to find what other blows would miss.
+    ///
+    /// The calls that replace a file have nearly the same outcome, so only one or two of them have much promise for a blow.
+    #[rustfmt::skip]
+    fn of(point: &Point, is_to_node: bool, is_to_peer: bool) -> &'static [(Self, f64)] {
         use Blow::{Delay, Error, Isolation, Kill, LatePowerLoss, LostMessage, Pause, PowerLoss};
+        use Kind::{IoError, NoSpace, SyncError};
 
         match point.step {
-            NodeStep::File(FileCall::Sync | FileCall::SyncFolder, _) => {
-                &[PowerLoss, Kill, Error(Kind::SyncError), LatePowerLoss]
-            }
-            NodeStep::File(FileCall::Write, _) => {
-                &[Kill, Error(Kind::IoError), Error(Kind::NoSpace), LatePowerLoss, PowerLoss]
-            }
-            NodeStep::File(FileCall::Resize, _) => &[Kill, LatePowerLoss, Error(Kind::NoSpace), PowerLoss],
-            NodeStep::File(..) => &[Kill, LatePowerLoss, PowerLoss],
-            NodeStep::DiskRead => &[Error(Kind::IoError)],
-            _ if is_to_peer => &[Kill, Isolation, PowerLoss, LostMessage, Pause, Delay],
+            NodeStep::File(FileCall::Sync, _) =>
+                &[(PowerLoss, 1.0), (Error(SyncError), 1.0), (Kill, 0.5), (LatePowerLoss, 0.1)],
+            NodeStep::File(FileCall::SyncFolder, _) =>
+                &[(PowerLoss, 1.0), (Kill, 0.5), (Error(SyncError), 0.4), (LatePowerLoss, 0.2)],
+            NodeStep::File(FileCall::Write, _) =>
+                &[(Kill, 0.6), (Error(IoError), 0.6), (Error(NoSpace), 0.6), (LatePowerLoss, 0.1), (PowerLoss, 0.1)],
+            NodeStep::File(FileCall::Resize, _) =>
+                &[(Kill, 0.2), (LatePowerLoss, 0.1), (Error(NoSpace), 0.05), (PowerLoss, 0.05)],
+            NodeStep::File(FileCall::Create, _) => &[(Kill, 0.3), (LatePowerLoss, 0.1), (PowerLoss, 0.05)],
+            NodeStep::File(..) => &[(Kill, 1.0), (LatePowerLoss, 0.5), (PowerLoss, 0.2)],
+            // All reads are one step.
+            NodeStep::DiskRead => &[(Error(IoError), 5.0)],
+            _ if is_to_peer =>
+                &[(Isolation, 2.0), (Kill, 1.0), (LostMessage, 1.0), (PowerLoss, 0.7), (Delay, 0.7), (Pause, 0.5)],
             // Between two requests, a caller holds a lock or a transaction.
-            NodeStep::Message(Channel::Request(_), _) if is_to_node => &[Pause, Kill, LostMessage],
-            _ if is_to_node => &[Kill, LostMessage, PowerLoss, Pause],
-            _ => &[PowerLoss, Kill],
+            NodeStep::Message(Channel::Request(_), _) if is_to_node =>
+                &[(Pause, 1.0), (Kill, 1.0), (LostMessage, 1.0)],
+            _ if is_to_node => &[(Kill, 1.0), (LostMessage, 1.0), (PowerLoss, 0.5), (Pause, 0.5)],
+            // Any other fault comes soon after a reply too.
+            _ => &[(PowerLoss, 0.2), (Kill, 0.1)],
         }
     }
 
@@ -99,11 +116,16 @@ impl BlowPlanner {
         Self { swarm: swarm.clone(), exposure: Exposure::of(&spec), spec }
     }
 
-    /// The blows that the scenario allows.
+    /// The blows that the scenario allows, the likeliest first.
     pub(super) fn blows(&self, point: &Point, occurrence: &Occurrence) -> Vec<Blow> {
-        let is_allowed = |blow: &Blow| {
+        self.promises(point, occurrence).into_iter().map(|(blow, _)| blow).collect()
+    }
+
+    /// The same blows, with their [promises](Blow::of).
+    pub(super) fn promises(&self, point: &Point, occurrence: &Occurrence) -> Vec<(Blow, f64)> {
+        let is_allowed = |(blow, _): &(Blow, f64)| {
             let targets = self.targets(blow.kind());
-            let receiver = occurrence.receiver.filter(|_| *blow == Blow::LostMessage);
+            let receiver = if *blow == Blow::LostMessage { occurrence.receiver } else { None };
             receiver.into_iter().chain([occurrence.node]).all(|node| targets.contains(&node))
         };
         let is_to_peer = occurrence.receiver.is_some_and(|to| self.peers(occurrence.node).contains(&to));
@@ -128,7 +150,7 @@ impl BlowPlanner {
         self.peers(node).len() > 1
     }
 
-    fn peers(&self, node: NodeId) -> Vec<NodeId> {
+    pub(super) fn peers(&self, node: NodeId) -> Vec<NodeId> {
         let commands = self.spec.system.commands.as_deref().expect("only commands have points");
         commands.peers(node, self.spec.world.nodes)
     }
@@ -154,6 +176,14 @@ impl BlowPlanner {
                 action.settings.insert(Setting::Side, Draw::Fixed(Word::Reads));
                 action.lasts = Some(Draw::OneOf(vec![READ_TIME / 40, READ_TIME]));
             }
+            (Blow::Error(Kind::SyncError), _) => {
+                fail_the_call(&mut action);
+                // The third manner loses durable data, so it would be withheld from a lone node.
+                if !self.has_peers(occurrence.node) {
+                    let manners = vec![Word::Ext4Ordered, Word::Ext4Ordered, Word::Btrfs];
+                    action.settings.insert(Setting::Manner, Draw::OneOf(manners));
+                }
+            }
             (Blow::Error(_), _) => {
                 fail_the_call(&mut action);
                 action.settings.entry(Setting::Side).and_modify(|side| *side = Draw::Fixed(Word::Writes));
@@ -175,17 +205,65 @@ impl BlowPlanner {
         action.drawn(rng)
     }
 
-    /// Takes the leader down. Without a known leader, that is the struck node.
-    pub(super) fn failover(&self, node: NodeId, lasts: Duration, rng: &mut ChaCha8Rng) -> Option<Action> {
+    /// Takes the leader away. Without a known leader, that is `node`.
+    pub(super) fn failover(
+        &self,
+        node: NodeId,
+        kind: Kind,
+        lasts: Duration,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Action> {
         let knows_leader = self.spec.system.commands.as_ref().is_some_and(|it| it.output.leader.is_some());
         let target = if knows_leader { Target::Leader } else { Target::Node(node) };
-        Some(self.action(self.stop_of(node, Kind::Crash)?, target, lasts, rng).drawn(rng))
+        self.outage(node, target, kind, lasts, rng)
+    }
+
+    /// Takes a target away from its peers. The fault has this `kind` if the swarm allows that on the node.
+    pub(super) fn outage(
+        &self,
+        node: NodeId,
+        target: Target,
+        kind: Kind,
+        lasts: Duration,
+        rng: &mut ChaCha8Rng,
+    ) -> Option<Action> {
+        let mut action = self.action(self.stop_of(node, kind)?, target, lasts, rng);
+        if action.kind == Kind::Partition {
+            action.aim = Targets::Groups(vec![vec![target], vec![Target::Rest]]);
+        }
+        Some(action.drawn(rng))
+    }
+
+    /// Keeps a mild fault in force on all nodes, if the swarm allows one. Messages may be late by up to `delay`.
+    ///
+    /// Nodes then lag behind each other and repeat their requests, so a strike meets more states.
+    pub(super) fn add_background(&mut self, delay: Duration, rng: &mut ChaCha8Rng) -> bool {
+        let mut kinds = BACKGROUNDS.to_vec();
+        kinds.retain(|kind| !self.targets(*kind).is_empty());
+        let Some(&kind) = kinds.choose(rng) else { return false };
+        let mut action = self.action(kind, Target::Rest, self.longest(), rng);
+        // The usual delays are shorter than any timeout.
+        if kind == Kind::Reorder && self.has_defaults() {
+            action.measures.insert(Measure::By, Draw::Fixed(spread(delay / 8, delay, rng).as_secs_f64()));
+        }
+        let action = action.drawn(rng);
+        let mut at = Time::ZERO;
+        while at < self.spec.quiet_from && !length(&action).is_zero() {
+            self.add_fault(action.clone(), at, None);
+            at = at + length(&action);
+        }
+        self.spec.sort_schedule();
+        true
+    }
+
+    /// Whether the scenario leaves the kinds, the times and the lengths of faults open.
+    fn has_defaults(&self) -> bool {
+        self.swarm.has_default_kinds && self.swarm.fit != SwarmFit::None
     }
 
     /// Takes all nodes down for a moment if the swarm may do that, and otherwise the struck one.
     pub(super) fn probe(&self, node: NodeId, stop: Kind, rng: &mut ChaCha8Rng) -> Option<Action> {
-        let is_default = self.swarm.has_default_kinds && self.swarm.fit != SwarmFit::None;
-        let allows_all = is_default || self.swarm.several.max().0 > 0.0;
+        let allows_all = self.has_defaults() || self.swarm.several.max().0 > 0.0;
         let target = if allows_all { Target::Rest } else { Target::Node(node) };
         Some(self.action(self.stop_of(node, stop)?, target, Duration::ZERO, rng).drawn(rng))
     }
@@ -201,7 +279,7 @@ impl BlowPlanner {
         Action { aim: Targets::Nodes(vec![target]), ..usual(kind, &Draw::Fixed(allowed), false, rng) }
     }
 
-    /// The kind of fault that takes a node down. It is the `preferred` one if the swarm allows that.
+    /// The kind of fault that takes a node away. It is the `preferred` one if the swarm allows that.
     fn stop_of(&self, node: NodeId, preferred: Kind) -> Option<Kind> {
         [preferred, Kind::Crash, Kind::Kill].into_iter().find(|kind| self.targets(*kind).contains(&node))
     }

@@ -9,9 +9,10 @@ use rand_chacha::ChaCha8Rng;
 use run::RunSpec;
 use run::coverage::Visit;
 
+use super::Hunt;
 use super::burst::{self, FaultBurstPlanner};
 use super::corpus::ParentRun;
-use super::{Hunt, TrialRun};
+use super::draw::TrialRun;
 use crate::plan::{Branch, Draw, nano};
 use crate::planning::branch::{due, graft, past};
 use crate::planning::fit::spread;
@@ -66,7 +67,8 @@ impl Hunt<'_> {
         // `visit.at` is when the parent run reached the chosen state. Randomly add 1 ns, so that the branch point falls
         // either before or after any fault that fires at that instant.
         let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));
-        let (whole, tail) = (spec.quiet_from.since(Time::ZERO), spec.until.since(spec.quiet_from));
+        let whole = spec.quiet_from.since(Time::ZERO);
+        let tail = spec.until.since(spec.quiet_from);
         let swarm = self.scenario.swarm.as_ref();
         let siege = swarm.filter(|_| !is_long && rng.random_bool(SIEGES));
         let is_relapse = swarm.is_some() && is_long && rng.random_bool(RELAPSES);

@@ -1,87 +1,157 @@
-//! Counts a hunt's strikes, and so tells a tour which points it should leave alone.
+//! Deals the aims of a hunt to its tours. An *aim* is a step with one blow.
 //!
-//! Each restart resets a program's timers. A run with many faults therefore never comes to a periodic compaction, say.
-//! A tour that may strike only the least struck points waits for those.
+//! A tour that may strike anywhere spends most of its time in recovery. Each restart also resets the program's timers and
+//! buffers, so it never comes to a compaction, say. A tour with few aims waits for those. It also keeps one kind of fault
+//! from healing the damage of another. This is swarm testing (Groce and others, ISSTA 2012).
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use rand::Rng;
 use rand::seq::IndexedRandom;
-use run::coverage::{NodeStep, Point};
+use run::coverage::{NodeTask, Point};
 
-use crate::plan::Kind;
+use super::blow::Blow;
+use super::sites::{Family, family_of};
 
-/// The share of tours that wait for the least struck points.
-const PATIENT: f64 = 0.6;
-/// The shares of the other tactics that a tour may use too. One kind of fault often heals the damage of another.
-const MIXES: [f64; 3] = [0.0, 0.15, 0.4];
+/// The numbers of aims that a tour may have.
+const SIZES: [usize; 4] = [1, 2, 3, 5];
+/// A run has few chances for the rarer steps, so it gets this many times as many of those.
+const RARE_FACTOR: usize = 4;
+/// The share of tours whose aims all have one kind of fault.
+const ONE_KIND: f64 = 0.5;
+/// The share of tours whose steps all have one [`Rarity`].
+const ONE_RARITY: f64 = 0.8;
+/// A deal counts as this many strikes. So an aim that no tour has reached comes again, but does not hold up the others.
+const DEAL: f64 = 0.25;
+/// A run comes to a frequent point at least this often.
+const FREQUENT: u64 = 30;
+/// With a higher chance, the later steps of a burst would hardly be struck.
+const CHANCE_MAX: f64 = 0.6;
+/// This bounds the memory.
+const FAILOVERS_MAX: usize = 256;
 
-/// A kind of fault at either messages or calls on the disk.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Tactic {
-    kind: Kind,
-    is_at_messages: bool,
+pub(super) type Aim = (Family, Blow);
+
+/// The aims of one tour. A tour without any strikes everywhere.
+#[derive(Clone, Default)]
+pub(super) struct Itinerary {
+    /// Each has the highest chance of a strike at one occurrence.
+    aims: BTreeMap<Aim, f64>,
+    /// Whether one of its steps has shown only after a fault.
+    pub(super) needs_faults: bool,
+    /// A time that the cluster has taken to replace its leader.
+    pub(super) failover: Option<Duration>,
 }
 
-impl Tactic {
-    pub(super) fn of(kind: Kind, point: &Point) -> Self {
-        Self { kind, is_at_messages: matches!(point.step, NodeStep::Message(..)) }
-    }
-
-    /// The disk has five tactics. But most bugs of clusters need a partition.
-    fn weight(self) -> u32 {
-        if self.kind == Kind::Partition { 4 } else { 1 }
+impl Itinerary {
+    /// `None` if the tour leaves this aim alone.
+    pub(super) fn chance_max(&self, aim: &Aim) -> Option<f64> {
+        if self.aims.is_empty() { Some(CHANCE_MAX) } else { self.aims.get(aim).copied() }
     }
 }
 
-/// A point without the context of a message, which is noisy.
-pub(super) fn plain(point: &Point) -> Point {
-    let mut plain = point.clone();
-    if matches!(point.step, NodeStep::Message(..)) {
-        plain.after = None;
-        plain.request.clear();
-    }
-    plain
+/// What a tour must do to meet a step.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Rarity {
+    Frequent,
+    /// It must wait.
+    Rare,
+    /// It must add faults.
+    AfterFaults,
 }
 
 #[derive(Default)]
-struct Count {
-    strikes: u32,
-    /// Whether a run comes to the point without any fault.
+struct AimRecord {
+    /// See [`Blow::of`].
+    promise: f64,
+    /// The number of trials that have struck it, and a part for each deal.
+    turns: f64,
+    /// The most occurrences of one of its points in a run.
+    count: u64,
+    /// Whether a run comes to its step without any fault.
     is_usual: bool,
 }
 
-#[derive(Default)]
-pub(super) struct StrikeTally(BTreeMap<Tactic, BTreeMap<Point, Count>>);
-
-/// The tactics of a tour, each with the points that it leaves alone. A tour without any uses all.
-pub(super) type Itinerary = BTreeMap<Tactic, BTreeSet<Point>>;
-
-impl StrikeTally {
-    pub(super) fn add_usual(&mut self, point: &Point, kind: Kind) {
-        self.count(point, kind).is_usual = true;
+impl AimRecord {
+    fn rarity(&self) -> Rarity {
+        match self.is_usual {
+            true if self.count >= FREQUENT => Rarity::Frequent,
+            true => Rarity::Rare,
+            false => Rarity::AfterFaults,
+        }
     }
 
-    pub(super) fn add_strike(&mut self, point: &Point, kind: Kind) {
-        self.count(point, kind).strikes += 1;
-    }
-
-    fn count(&mut self, point: &Point, kind: Kind) -> &mut Count {
-        self.0.entry(Tactic::of(kind, point)).or_default().entry(plain(point)).or_default()
-    }
-
-    pub(super) fn itinerary(&self, rng: &mut impl Rng) -> Itinerary {
-        let tactics = Vec::from_iter(self.0.keys());
-        let main = tactics.choose_weighted(rng, |tactic| tactic.weight()).ok().copied();
-        let mix = MIXES[rng.random_range(0..MIXES.len())];
-        let is_patient = rng.random_bool(PATIENT);
-        let chosen = self.0.iter().filter(|(tactic, _)| Some(*tactic) == main || rng.random_bool(mix));
-        let spared = |counts: &BTreeMap<Point, Count>| {
-            let least = counts.values().filter(|it| it.is_usual).map(|it| it.strikes).min();
-            let most = least.filter(|_| is_patient).map_or(u32::MAX, |least| 2 * least + 1);
-            counts.iter().filter(|(_, count)| count.strikes > most).map(|(point, _)| point.clone()).collect()
+    /// Its share of the tours, relative to that of the other aims.
+    fn weight(&self, task: NodeTask) -> f64 {
+        let of_task = match task {
+            NodeTask::Leading => 2.0,
+            NodeTask::Work => 1.0,
+            // Each start has many steps, and they hardly depend on the data.
+            _ => 0.3,
         };
-        chosen.map(|(tactic, counts)| (*tactic, spared(counts))).collect()
+        self.promise * of_task
+    }
+}
+
+#[derive(Default)]
+pub(super) struct AimBook {
+    records: BTreeMap<Aim, AimRecord>,
+    failovers: Vec<Duration>,
+}
+
+impl AimBook {
+    /// Takes a point that a run has come to `count` times.
+    pub(super) fn learn(&mut self, point: &Point, blows: &[(Blow, f64)], count: u64, is_usual: bool) {
+        for &(blow, promise) in blows {
+            let record = self.records.entry((family_of(point), blow)).or_default();
+            record.promise = record.promise.max(promise);
+            record.count = record.count.max(count);
+            record.is_usual |= is_usual;
+        }
+    }
+
+    /// Takes the strikes of one trial.
+    pub(super) fn note_struck(&mut self, strikes: &[(Point, Blow)]) {
+        for aim in BTreeSet::from_iter(strikes.iter().map(|(point, blow)| (family_of(point), *blow))) {
+            self.records.entry(aim).and_modify(|record| record.turns += 1.0);
+        }
+    }
+
+    pub(super) fn note_failovers(&mut self, times: &[Duration]) {
+        self.failovers.extend(times.iter().take(FAILOVERS_MAX.saturating_sub(self.failovers.len())));
+    }
+
+    /// The aims that lag most behind their shares.
+    pub(super) fn deal(&mut self, rng: &mut impl Rng) -> Itinerary {
+        let mut queue = Vec::new();
+        for (aim @ ((_, task, _), _), record) in &mut self.records {
+            let progress = (record.turns + rng.random::<f64>()) / record.weight(*task);
+            queue.push((progress, aim, record));
+        }
+        queue.sort_by(|one, other| one.0.total_cmp(&other.0));
+        let mut itinerary =
+            Itinerary { failover: self.failovers.choose(rng).copied(), ..Itinerary::default() };
+        let Some((_, (_, first_blow), first)) = queue.first() else { return itinerary };
+        let kind = first_blow.kind();
+        let rarity = first.rarity();
+        if rng.random_bool(ONE_KIND) {
+            queue.retain(|(_, (_, blow), _)| blow.kind() == kind);
+        }
+        if rng.random_bool(ONE_RARITY) {
+            queue.retain(|(_, _, record)| record.rarity() == rarity);
+        }
+        let size = *SIZES.choose(rng).expect("the list of sizes is not empty");
+        queue.truncate(if rarity == Rarity::Frequent { size } else { size * RARE_FACTOR });
+        let rivals = (queue.len() as f64 / RARE_FACTOR as f64).max(1.0);
+        for (_, aim, record) in queue {
+            record.turns += DEAL;
+            // The occurrences may come in one burst, whose middle must have its chance too.
+            let chance = CHANCE_MAX.min(1.5 / (record.count as f64 * rivals).sqrt());
+            itinerary.aims.insert(aim.clone(), chance);
+            itinerary.needs_faults |= !record.is_usual;
+        }
+        itinerary
     }
 }
 
@@ -100,16 +170,18 @@ mod tests {
     }
 
     #[test]
-    fn many_tours_spare_a_much_struck_point_and_none_spares_the_least_struck() {
-        let [log, table] = ["log", "table"].map(write_of);
-        let mut tally = StrikeTally::default();
-        tally.add_usual(&table, Kind::Kill);
-        tally.add_usual(&log, Kind::Kill);
-        tally.add_strike(&table, Kind::Kill);
-        (0..20).for_each(|_| tally.add_strike(&log, Kind::Kill));
-        let rng = &mut ChaCha8Rng::seed_from_u64(0);
-        let spared = Vec::from_iter((0..100).flat_map(|_| tally.itinerary(rng).into_values().flatten()));
-        assert!((40..80).contains(&spared.len()), "{}", spared.len());
-        assert!(!spared.contains(&table));
+    fn aims_that_were_never_struck_are_dealt_before_the_others() {
+        let points = Vec::from_iter((0..40).map(|number| write_of(&format!("file-{number}"))));
+        let mut book = AimBook::default();
+        for point in &points {
+            book.learn(point, &[(Blow::Kill, 1.0)], 1, true);
+        }
+        let (struck, left) = points.split_at(20);
+        let strikes = Vec::from_iter(struck.iter().map(|point| (point.clone(), Blow::Kill)));
+        book.note_struck(&strikes);
+        let itinerary = book.deal(&mut ChaCha8Rng::seed_from_u64(0));
+        let is_dealt = |point: &Point| itinerary.chance_max(&(family_of(point), Blow::Kill)).is_some();
+        assert!(left.iter().any(is_dealt));
+        assert!(!struck.iter().any(is_dealt));
     }
 }

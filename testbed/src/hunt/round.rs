@@ -2,7 +2,10 @@
 
 use std::ops::Range;
 
+use sim::rng::Purpose;
+
 use super::budget::{Shares, TrialKind};
+use super::itinerary::Itinerary;
 use super::strike::Strike;
 use super::{Hunt, places};
 use crate::report::PropertyKind;
@@ -11,9 +14,9 @@ use crate::report::PropertyKind;
 const ROUND: Range<u64> = 16..8192;
 
 /// The weights by which Linux programs divide their events. A kind that cannot help gets none.
-const WHOLE: f64 = 2.0;
-const STRIKES: f64 = 2.0;
-const TOURS: f64 = 5.0;
+const WHOLE: f64 = 1.5;
+const STRIKES: f64 = 1.5;
+const TOURS: f64 = 6.0;
 const LONG_BRANCHES: f64 = 1.0;
 const SHORT_BRANCHES: f64 = 2.0;
 const PLACES: f64 = 1.0;
@@ -29,7 +32,7 @@ pub(super) enum TrialPlan {
     /// A run without the swarm's faults, which shows the usual points.
     Survey,
     Strike(Strike),
-    Tour,
+    Tour(Itinerary),
 }
 
 impl TrialPlan {
@@ -40,7 +43,7 @@ impl TrialPlan {
             Self::Branch { is_long: false } => TrialKind::Short,
             Self::Places(_) => TrialKind::Places,
             Self::Survey | Self::Strike(_) => TrialKind::Strike,
-            Self::Tour => TrialKind::Tour,
+            Self::Tour(_) => TrialKind::Tour,
         }
     }
 }
@@ -50,7 +53,8 @@ impl Hunt<'_> {
         if self.scenario.commands().is_some() {
             // Nothing can be aimed before a run has shown the points.
             if self.trials == 0 && self.scenario.swarm.is_some() {
-                self.plans = vec![TrialPlan::Whole, TrialPlan::Tour, TrialPlan::Tour, TrialPlan::Survey];
+                let tour = || TrialPlan::Tour(Itinerary::default());
+                self.plans = vec![TrialPlan::Whole, tour(), tour(), TrialPlan::Survey];
                 return;
             }
             if matches!(self.plans[..], [.., TrialPlan::Survey]) {
@@ -65,13 +69,15 @@ impl Hunt<'_> {
         }
         let mut strikes =
             self.sites.deal(kinds.iter().filter(|kind| **kind == TrialKind::Strike).count()).into_iter();
+        let rng = &mut self.keys.stream(Purpose::new("itineraries"), self.trials);
+        let mut tour = || TrialPlan::Tour(self.sites.aims.deal(rng));
         let mut turns = 0..;
         let plan = |kind| match kind {
             TrialKind::Whole => TrialPlan::Whole,
             TrialKind::Long | TrialKind::Short => TrialPlan::Branch { is_long: kind == TrialKind::Long },
             TrialKind::Places => TrialPlan::Places(turns.next().unwrap_or_default()),
-            TrialKind::Strike => strikes.next().map_or(TrialPlan::Tour, TrialPlan::Strike),
-            TrialKind::Tour => TrialPlan::Tour,
+            TrialKind::Strike => strikes.next().map_or_else(&mut tour, TrialPlan::Strike),
+            TrialKind::Tour => tour(),
         };
         self.plans = kinds.into_iter().map(plan).collect();
     }

@@ -16,9 +16,8 @@ use sim::rng::philox;
 use super::blow::{Blow, BlowPlanner};
 use super::census::MessageCensus;
 use super::corpus::ParentRun;
+use super::itinerary::AimBook;
 use super::strike::Strike;
-use super::tally::StrikeTally;
-use crate::plan::Kind;
 
 /// A point that a run reaches this often is as frequent as any.
 const FREQUENT: u64 = 16;
@@ -79,7 +78,7 @@ pub(super) struct SiteBook {
     families: BTreeMap<Family, usize>,
     /// The number of strikes by the family and the blow.
     turns: BTreeMap<(usize, Blow), u32>,
-    pub(super) tally: StrikeTally,
+    pub(super) aims: AimBook,
 }
 
 impl SiteBook {
@@ -101,9 +100,10 @@ impl SiteBook {
         self.sites.iter().map(|site| (&site.point, site.is_struck))
     }
 
-    pub(super) fn note_struck(&mut self, point: &Point, kind: Kind) {
-        self.tally.add_strike(point, kind);
-        if let Some(index) = self.indexes.get(point) {
+    /// Takes the strikes of one trial.
+    pub(super) fn note_struck(&mut self, strikes: &[(Point, Blow)]) {
+        self.aims.note_struck(strikes);
+        for index in strikes.iter().filter_map(|(point, _)| self.indexes.get(point)) {
             self.sites[*index].is_struck = true;
         }
     }
@@ -118,7 +118,7 @@ impl SiteBook {
         let parent = Arc::new(parent);
         let census = MessageCensus::of(&points);
         for (point, Occurrences { count, sample, .. }) in points {
-            let Some(first) = sample.first() else { continue };
+            let Some(first) = &sample.first().copied() else { continue };
             let blows = planner.blows(&point, first);
             let route = Route {
                 parent: Arc::clone(&parent),
@@ -128,8 +128,8 @@ impl SiteBook {
                 sample,
             };
             // A step of the start-up, or a kind of message that is an id, does not come again.
-            if route.depth == 0 && !route.is_cold && census.step_of(&point) == point.step {
-                blows.iter().for_each(|blow| self.tally.add_usual(&point, blow.kind()));
+            if !route.is_cold && census.step_of(&point) == point.step {
+                self.aims.learn(&point, &planner.promises(&point, first), count, route.depth == 0);
             }
             if let Some(index) = self.indexes.get(&point) {
                 let known = &mut self.sites[*index].route;

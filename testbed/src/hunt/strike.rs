@@ -146,7 +146,7 @@ impl BlowPlanner {
 
     /// Returns the end.
     fn add_failover(&mut self, node: NodeId, at: Time, rng: &mut ChaCha8Rng) -> Time {
-        let Some(action) = self.failover(node, OUTAGE, rng) else { return at };
+        let Some(action) = self.failover(node, Kind::Crash, OUTAGE, rng) else { return at };
         let end = at + length(&action);
         self.add_fault(action, at, None);
         end

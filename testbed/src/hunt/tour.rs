@@ -2,8 +2,8 @@
 //!
 //! One run so tries many points, each with new data, in the recovery from the last fault or amid that fault.
 //!
-//! A tour's tactics are equally frequent. The steps share the strikes of a tactic equally, and the points share those of
-//! a step. So a rare point is struck as often as a frequent one.
+//! The aims of a tour share its strikes equally, and the points share those of a step. So a rare point is struck as often
+//! as a frequent one.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,22 +17,31 @@ use rand_chacha::ChaCha8Rng;
 use run::coverage::{NodeStep, NodeTask, Occurrence, Point, StepGuide};
 
 use super::blow::{Blow, BlowPlanner, length};
+use super::itinerary::{Aim, Itinerary};
 use super::sites::{Family, family_of};
-use super::tally::{Itinerary, Tactic, plain};
+use super::stir::{LeaderWatch, Stir};
 use crate::plan::{Action, AwaitedCall, Kind, Trigger};
 use crate::planning::fit::spread;
-use crate::spec::ScheduleEntry;
+use crate::spec::{RunSpec, ScheduleEntry};
 
 /// The bounds of a tour's pace, as fractions of the time for faults.
 const PACES: (u32, u32) = (64, 8);
 /// The share of tours that may strike while the system has no data yet.
 const COLD_STARTS: f64 = 0.2;
-/// With a higher chance, only the first call of a burst would ever be struck.
-const CHANCE_MAX: f64 = 0.5;
 /// The share of stopped nodes that are back at once, if others could take over.
 const QUICK_RESTARTS: f64 = 0.5;
 /// The share of the aftermaths in a cluster that are failovers. The others are probes.
 const FAILOVERS: f64 = 0.75;
+/// The share of failovers that another one follows. The first may have passed over the damaged node.
+const FURTHER_FAILOVERS: f64 = 0.4;
+/// The share of the tours of several nodes that have a fault in the background.
+const BACKGROUNDS: f64 = 0.4;
+/// The share of the tours of several nodes that have a [`Stir`], although their steps need none.
+const STIRRED: f64 = 0.3;
+/// The share of tours that take their pace from a failover, if one is known.
+const FITTED_PACES: f64 = 0.8;
+/// The share of tours with long outages. A node then falls far behind, and the run has time for few faults.
+const LONG_OUTAGES: f64 = 0.25;
 
 /// What follows a strike.
 #[derive(Clone, Copy)]
@@ -75,16 +84,20 @@ pub(super) struct TourStrike {
     pub(super) name: String,
 }
 
-/// The strikes of a tour, which its trial reads afterwards.
-#[derive(Clone, Default)]
-pub(super) struct TourLog(pub(super) Rc<RefCell<Vec<TourStrike>>>);
+/// What a tour has done and seen. Its trial reads that afterwards.
+#[derive(Default)]
+pub(super) struct TourLog {
+    pub(super) strikes: Vec<TourStrike>,
+    /// The times that the cluster took to replace a leader.
+    pub(super) failovers: Vec<Duration>,
+}
 
 impl TourLog {
     /// Lets a fault that has struck a call wait for that call. It then names the call, and meets it after shrinking.
     pub(super) fn awaiting_its_call(&self, entry: &ScheduleEntry) -> Option<ScheduleEntry> {
         let mut fault = entry.fault()?.clone();
-        let strikes = self.0.borrow();
-        let strike = strikes.iter().find(|it| it.name == fault.name && it.blow != Blow::LatePowerLoss)?;
+        let strike =
+            self.strikes.iter().find(|it| it.name == fault.name && it.blow != Blow::LatePowerLoss)?;
         let NodeStep::File(call, _) = strike.point.step else { return None };
         fault.trigger = Trigger::At(Time(entry.time()?.0.checked_sub(1)?));
         Some(ScheduleEntry::BeforeCall { call: AwaitedCall::Next(call), fault })
@@ -121,19 +134,40 @@ pub(super) struct Tour {
     /// No step is struck before this time.
     rests_until: Time,
     unprobed: Option<UnprobedStrike>,
+    has_long_outages: bool,
+    /// With the time of the next one.
+    stir: Option<(Stir, Time)>,
+    leaders: LeaderWatch,
     /// The ends of the faults in force.
     ends: Vec<Time>,
     counts: BTreeMap<Family, BTreeMap<Point, u32>>,
-    /// The steps that each tactic may strike, as far as the run has shown them.
-    targets: BTreeMap<Tactic, BTreeSet<Family>>,
+    /// Its aims, as far as the run has shown them.
+    seen_aims: BTreeSet<Aim>,
 }
 
 impl Tour {
-    pub(super) fn new(planner: BlowPlanner, itinerary: Itinerary, mut rng: ChaCha8Rng) -> Self {
+    pub(super) fn new(mut planner: BlowPlanner, itinerary: Itinerary, mut rng: ChaCha8Rng) -> Self {
         let whole = planner.spec.quiet_from.since(Time::ZERO);
-        let pace = spread(whole / PACES.0, whole / PACES.1, &mut rng).max(Duration::from_nanos(1));
+        let pace = match itinerary.failover {
+            Some(failover) if rng.random_bool(FITTED_PACES) => failover.min(whole / PACES.1),
+            _ => spread(whole / PACES.0, whole / PACES.1, &mut rng),
+        };
+        let pace = pace.max(Duration::from_nanos(1));
         let rests_until = if rng.random_bool(COLD_STARTS) { Time::ZERO } else { planner.cold_until() };
-        let style = if rng.random() { CAREFUL } else { VOLLEY };
+        let mut style = if rng.random() { CAREFUL } else { VOLLEY };
+        let is_alone = planner.spec.world.nodes == 1;
+        let is_stirred = itinerary.needs_faults || !is_alone && rng.random_bool(STIRRED);
+        // Frequent strikes would drown the stirs.
+        if is_stirred && !itinerary.needs_faults {
+            style.density = CAREFUL.density / 8.0;
+        }
+        let stir = is_stirred.then(|| (Stir::draw(&mut rng), rests_until + pace));
+        let has_long_outages = rng.random_bool(LONG_OUTAGES);
+        let mut ends = Vec::new();
+        let has_room = !is_alone && planner.swarm.at_once.max() > 1;
+        if has_room && rng.random_bool(BACKGROUNDS) && planner.add_background(pace, &mut rng) {
+            ends.push(Time::FAR);
+        }
         Self {
             style,
             planner,
@@ -142,34 +176,47 @@ impl Tour {
             pace,
             rests_until,
             unprobed: None,
-            ends: Vec::new(),
+            has_long_outages,
+            stir,
+            leaders: LeaderWatch::default(),
+            ends,
             counts: BTreeMap::new(),
-            targets: BTreeMap::new(),
+            seen_aims: BTreeSet::new(),
         }
     }
 
-    pub(super) fn guide(mut self, log: TourLog) -> StepGuide {
-        // A run that meets a busy loop starts again, with a new guide.
-        log.0.take();
-        Box::new(move |point, occurrence| self.on_step(point, occurrence, &log))
+    /// Its spec, with the faults so far.
+    pub(super) fn spec(&self) -> &RunSpec {
+        &self.planner.spec
     }
 
-    fn on_step(&mut self, point: &Point, occurrence: &Occurrence, log: &TourLog) -> Vec<ScheduleEntry> {
+    pub(super) fn guide(mut self, log: Rc<RefCell<TourLog>>) -> StepGuide {
+        // A run that meets a busy loop starts again, with a new guide.
+        log.take();
+        Box::new(move |point, occurrence| self.on_step(point, occurrence, &mut log.borrow_mut()))
+    }
+
+    fn on_step(&mut self, point: &Point, occurrence: &Occurrence, log: &mut TourLog) -> Vec<ScheduleEntry> {
         let known = self.planner.spec.schedule.len();
         let now = occurrence.at;
         let blows = self.count(point, occurrence);
+        log.failovers.extend(self.leaders.observe(point, occurrence));
         self.ends.retain(|end| *end > now);
+        let has_room = self.ends.len() < self.planner.swarm.at_once.max() as usize;
+        let is_free = now >= self.rests_until && has_room;
         if let Some(strike) = self.unprobed.take_if(|strike| strike.is_due(point, now)) {
             self.add_aftermath(strike.node, strike.blow, now);
-        } else if now >= self.rests_until
-            && self.ends.len() < self.planner.swarm.at_once.max() as usize
-            && let Some(blow) = self.draw_blow(&blows, point, now)
-        {
+        } else if is_free && let Some(blow) = self.draw_blow(&blows, point, now) {
             self.strike(blow, point, occurrence);
             let fault = self.planner.spec.schedule.get(known).and_then(ScheduleEntry::fault);
             let strike =
                 fault.map(|fault| TourStrike { point: point.clone(), blow, name: fault.name.clone() });
-            log.0.borrow_mut().extend(strike);
+            log.strikes.extend(strike);
+        } else if has_room
+            && let Some((stir, due)) = self.stir
+            && now >= due
+        {
+            self.add_stir(stir, occurrence.node, now);
         }
         self.planner.spec.schedule[known..].to_vec()
     }
@@ -177,15 +224,9 @@ impl Tour {
     /// Returns the blows with which this tour may strike the point.
     fn count(&mut self, point: &Point, occurrence: &Occurrence) -> Vec<Blow> {
         let family = family_of(point);
-        let plain = plain(point);
         let mut blows = self.planner.blows(point, occurrence);
-        blows.retain(|blow| {
-            let spared = self.itinerary.get(&Tactic::of(blow.kind(), point));
-            spared.map_or(self.itinerary.is_empty(), |spared| !spared.contains(&plain))
-        });
-        for blow in &blows {
-            self.targets.entry(Tactic::of(blow.kind(), point)).or_default().insert(family.clone());
-        }
+        blows.retain(|blow| self.itinerary.chance_max(&(family.clone(), *blow)).is_some());
+        self.seen_aims.extend(blows.iter().map(|blow| (family.clone(), *blow)));
         if !blows.is_empty() {
             *self.counts.entry(family).or_default().entry(point.clone()).or_default() += 1;
         }
@@ -195,13 +236,31 @@ impl Tour {
     fn draw_blow(&mut self, blows: &[Blow], point: &Point, now: Time) -> Option<Blow> {
         let points = self.counts.get(&family_of(point))?;
         let strikes = 1.0 + self.style.density * now.since(Time::ZERO).div_duration_f64(self.pace);
-        let of_point = strikes / f64::from(*points.get(point)?) / (points.len() * self.targets.len()) as f64;
-        let chance = |blow: &Blow| {
-            let equals = blows.iter().filter(|other| other.kind() == blow.kind()).count();
-            of_point / (equals * self.targets[&Tactic::of(blow.kind(), point)].len()) as f64
+        let of_step = strikes * blows.len() as f64 / self.seen_aims.len() as f64;
+        let chance = of_step / points.len() as f64 / f64::from(*points.get(point)?);
+        let blow = *blows.choose(&mut self.rng)?;
+        let most = self.itinerary.chance_max(&(family_of(point), blow))?;
+        self.rng.random_bool(chance.min(most)).then_some(blow)
+    }
+
+    fn add_stir(&mut self, stir: Stir, node: NodeId, now: Time) {
+        // The step that is due now would otherwise be struck each time.
+        let at = now + spread(self.pace / 16, self.pace / 2, &mut self.rng);
+        let lasts = self.outage();
+        let Some(action) = stir.action(&self.planner, node, &self.leaders, lasts, &mut self.rng) else {
+            return;
         };
-        let is_due = self.rng.random_bool(blows.iter().map(chance).sum::<f64>().min(CHANCE_MAX));
-        if is_due { blows.choose_weighted(&mut self.rng, chance).ok().copied() } else { None }
+        let end = self.add(action, at);
+        if matches!(stir, Stir::Failover(_)) {
+            self.leaders.note_failover(at, end);
+        }
+        // A node without peers has done no work during its outage.
+        let rest = if self.planner.has_peers(node) && !matches!(stir, Stir::Restart) {
+            self.pace
+        } else {
+            6 * self.pace
+        };
+        self.stir = Some((stir, end + spread(rest / 8, rest, &mut self.rng)));
     }
 
     fn strike(&mut self, blow: Blow, point: &Point, occurrence: &Occurrence) {
@@ -238,17 +297,29 @@ impl Tour {
     fn add_aftermath(&mut self, node: NodeId, blow: Blow, earliest: Time) {
         self.unprobed = None;
         let at = earliest + spread(self.pace / 8, 2 * self.pace, &mut self.rng);
-        let action = if self.planner.has_peers(node) && self.rng.random_bool(FAILOVERS) {
+        let is_failover = self.planner.has_peers(node) && self.rng.random_bool(FAILOVERS);
+        let action = if is_failover {
             let lasts = self.outage();
-            self.planner.failover(node, lasts, &mut self.rng)
+            // A restart would hide damage that only the leader's memory has.
+            let kind = if self.rng.random() { Kind::Partition } else { Kind::Crash };
+            self.planner.failover(node, kind, lasts, &mut self.rng)
         } else {
             self.planner.probe(node, blow.probe(&mut self.rng), &mut self.rng)
         };
-        self.rests_until = action.map_or(earliest, |action| self.add(action, at));
+        let end = action.map_or(earliest, |action| self.add(action, at));
+        self.rests_until = end;
+        if !is_failover {
+            return;
+        }
+        self.leaders.note_failover(at, end);
+        if self.rng.random_bool(FURTHER_FAILOVERS) {
+            self.unprobed = Some(UnprobedStrike { node, blow, end, awaited: None, deadline: end });
+        }
     }
 
     fn outage(&mut self) -> Duration {
-        spread(self.pace, 8 * self.pace, &mut self.rng)
+        let paces = if self.has_long_outages { 12 } else { 3 };
+        spread(self.pace, paces * self.pace, &mut self.rng)
     }
 
     /// Returns the end.

@@ -1,6 +1,7 @@
 //! The result of one run of a hunt. It is plain data, so that machines can share it.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use contract::NodeId;
 use run::coverage::{Occurrences, Point, Visit};
@@ -8,9 +9,9 @@ use serde::{Deserialize, Serialize};
 use sim::Digest;
 use sim::code::CodePlace;
 
+use super::blow::Blow;
 use super::budget::TrialKind;
 use super::corpus::ParentRun;
-use crate::plan::Kind;
 use crate::report::{Basis, Ending, Properties, Verdict};
 use crate::spec::ScheduleEntry;
 
@@ -50,7 +51,10 @@ pub struct Trial {
     #[serde(default)]
     pub(super) points: Option<(ParentRun, Vec<(Point, Occurrences)>)>,
     #[serde(default)]
-    pub(super) struck_points: Vec<(Point, Kind)>,
+    pub(super) struck_points: Vec<(Point, Blow)>,
+    /// The times that its cluster took to replace a leader.
+    #[serde(default)]
+    pub(super) failovers: Vec<Duration>,
     /// The faults that a tour has added to its spec.
     #[serde(default)]
     pub(super) aimed_faults: Vec<ScheduleEntry>,
@@ -87,6 +91,7 @@ impl Trial {
             sharing_nodes: BTreeSet::new(),
             points: None,
             struck_points: Vec::new(),
+            failovers: Vec::new(),
             aimed_faults: Vec::new(),
             is_too_short: false,
             basis: Basis::default(),

@@ -1,0 +1,154 @@
+//! Carries out the run of a trial, and collects what the hunt can learn from it.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+
+use contract::Bug;
+use run::coverage::Coverage;
+use run::limit::{Ask, Unfinished};
+use run::{RunContext, RunResult, RunSpec};
+
+use super::budget::TrialKind;
+use super::corpus::ParentRun;
+use super::draw::TrialRun;
+use super::round::TrialPlan;
+use super::tour::TourLog;
+use super::{Hunt, Trial};
+use crate::plan::{AwaitedCall, is_of_swarm};
+use crate::planning::branch::{FiredScheduleEntry, strikes};
+use crate::registry::run_spec_within;
+use crate::report::{Ending, Verdict};
+use crate::scenario::KnownFinding;
+use crate::spec::ScheduleEntry;
+use crate::usual;
+
+impl Hunt<'_> {
+    pub(super) fn run_drawn(&self, plan: &TrialPlan, drawn: &TrialRun, exceeded: &mut Ask<'_>) -> Trial {
+        let spec = &drawn.spec;
+        let mut trial = Trial::new(plan.kind(), drawn.origin, spec.passed_over.clone());
+        if let Err(unfinished) = self.fill(&mut trial, plan, drawn, exceeded) {
+            trial.verdict = Verdict::Inconclusive { what: unfinished.to_string() };
+            trial.ending = Some(Ending::Limit(unfinished));
+            trial.events = spec.events;
+        }
+        let beyond = trial.ending.as_ref().and_then(|ending| ending.violation()?.spec_beyond(spec));
+        let sequel = beyond.map(|spec| self.run_drawn(plan, &TrialRun { spec, ..drawn.clone() }, exceeded));
+        Trial { met_bug: self.bug.is_some_and(Bug::was_consulted), sequel: sequel.map(Box::new), ..trial }
+    }
+
+    fn fill(
+        &self,
+        trial: &mut Trial,
+        plan: &TrialPlan,
+        drawn: &TrialRun,
+        exceeded: &mut Ask<'_>,
+    ) -> Result<(), Unfinished> {
+        let spec = &drawn.spec;
+        let coverage = Coverage::new(drawn.interest());
+        let log = Rc::new(RefCell::default());
+        if let Some(tour) = drawn.tour.clone() {
+            let log = log.clone();
+            coverage.set_guide(Box::new(move || tour.clone().guide(log.clone())));
+        }
+        let mut context = RunContext::default();
+        context.coverage = coverage.clone();
+        let mut run = run_spec_within(spec, context, exceeded)?;
+        let log: TourLog = log.take();
+        trial.failovers.clone_from(&log.failovers);
+        trial.aimed_faults = coverage.take_aimed();
+        for strike in log.strikes.iter().filter(|it| run.strikes().any(|fault| fault.name == it.name)) {
+            trial.struck_points.push((strike.point.clone(), strike.blow));
+        }
+        match &run.ending {
+            Ending::Passed => self.add_lessons(trial, drawn, &run, &coverage),
+            Ending::Violation(_) if drawn.tour.is_some() => run = repeat_tour(spec, trial, &log, exceeded)?,
+            // A run that collects coverage may stop early, and a replay never does.
+            Ending::Violation(_) if !spec.has_overtime() => {
+                run = run_spec_within(spec, RunContext::default(), exceeded)?
+            }
+            _ => {}
+        }
+        if let (TrialPlan::Strike(strike), Some(moment)) = (plan, &drawn.strike) {
+            let has_struck = run.strikes().any(|fault| fault.name == moment.name);
+            trial.is_too_short = moment.is_cut && matches!(run.ending, Ending::Undecided(_));
+            trial
+                .struck_points
+                .extend((has_struck && !trial.is_too_short).then(|| (strike.point.clone(), strike.blow)));
+        }
+        let known = KnownFinding::of_run(self.scenario.known_findings(), &run);
+        trial.known_finding = known.map(|finding| finding.name.clone());
+        let guests = run.guests.unwrap_or_default();
+        trial.properties = guests.properties;
+        trial.live_locks = guests.live_locks;
+        trial.sharing_nodes = guests.sharing_nodes;
+        trial.basis = run.basis;
+        trial.ending = Some(run.ending);
+        trial.verdict = run.report.verdict;
+        trial.digest = run.report.digest;
+        trial.events = run.report.world.events;
+        Ok(())
+    }
+
+    /// Adds the states and the points of a run that has passed.
+    fn add_lessons(&self, trial: &mut Trial, drawn: &TrialRun, run: &RunResult, coverage: &Coverage) {
+        let TrialRun { spec, tactics, .. } = drawn;
+        // A later trial could not repeat this one, because its scenario lacks the places.
+        if trial.kind == TrialKind::Places {
+            return;
+        }
+        if trial.kind == TrialKind::Whole {
+            trial.usual = usual::judge(self.scenario.usual(), &run.measurements);
+        }
+        let parent = || {
+            let mut strikes = strikes(&run.fired_in_spec_time(), spec.branches());
+            strikes.iter_mut().for_each(|strike| keep_aim(strike, spec));
+            ParentRun { seed: spec.seed, strikes, tactics: tactics.clone() }
+        };
+        let mut visits = coverage.take();
+        trial.rare =
+            visits.iter().map(|visit| visit.state).filter(|state| self.corpus.is_rare(*state)).collect();
+        visits.retain(|visit| self.corpus.gains(visit));
+        trial.gains = (!visits.is_empty()).then(|| (parent(), visits));
+        let points = coverage.take_points();
+        // A strike repeats only faults, so it could not follow a branch.
+        if !points.is_empty() && spec.branches().next().is_none() {
+            trial.points = Some((parent(), points));
+        }
+    }
+}
+
+/// Repeats a failed tour as its replay will. Its faults wait for their calls, if it still fails then.
+fn repeat_tour(
+    spec: &RunSpec,
+    trial: &mut Trial,
+    log: &TourLog,
+    exceeded: &mut Ask<'_>,
+) -> Result<RunResult, Unfinished> {
+    let timed = std::mem::take(&mut trial.aimed_faults);
+    trial.aimed_faults =
+        timed.iter().map(|entry| log.awaiting_its_call(entry).unwrap_or_else(|| entry.clone())).collect();
+    let run = run_spec_within(&with_aimed_faults(spec.clone(), trial), RunContext::default(), exceeded)?;
+    if run.ending.violation().is_some() {
+        return Ok(run);
+    }
+    // Two threads may have made such a call in the same instant.
+    trial.aimed_faults = timed;
+    run_spec_within(&with_aimed_faults(spec.clone(), trial), RunContext::default(), exceeded)
+}
+
+pub(super) fn with_aimed_faults(mut spec: RunSpec, trial: &Trial) -> RunSpec {
+    if !trial.aimed_faults.is_empty() {
+        spec.schedule.extend_from_slice(&trial.aimed_faults);
+        spec.sort_schedule();
+    }
+    spec
+}
+
+/// Lets a fault that was aimed at the next call wait for it again. It then still meets that call after shrinking.
+fn keep_aim(strike: &mut FiredScheduleEntry, spec: &RunSpec) {
+    let name = strike.entry.fault().filter(|fault| is_of_swarm(fault)).map(|fault| &fault.name);
+    let is_aimed = |entry: &&ScheduleEntry| matches!(entry, ScheduleEntry::BeforeCall { call: AwaitedCall::Next(_), fault } if Some(&fault.name) == name);
+    if let Some(aimed) = spec.schedule.iter().find(is_aimed) {
+        strike.entry = aimed.clone();
+    }
+}
