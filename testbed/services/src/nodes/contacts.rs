@@ -102,7 +102,8 @@ fn reply_of(bytes: &[u8]) -> Option<Reply<'_>> {
     if let Some(refusal) = REDIS_REFUSALS.iter().find(|refusal| bytes.starts_with(refusal.as_bytes())) {
         return Some(Reply::Error(refusal));
     }
-    if bytes.starts_with(b"+OK\r\n") {
+    // A healthy replica may never do more than redirect its clients.
+    if bytes.starts_with(b"+OK\r\n") || bytes.starts_with(b"-MOVED ") {
         return Some(Reply::Success);
     }
     // The status follows the version (RFC 9112, section 4).
@@ -266,5 +267,22 @@ impl ContactLog {
     /// The two ends of each link that was in use at some time from `start` on.
     pub(crate) fn links_since(&self, start: Time) -> impl Iterator<Item = [IpAddr; 2]> {
         self.links.iter().filter(move |(_, last)| **last >= start).map(|((from, to), _)| [*from, *to])
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replica_that_redirects_after_its_first_election_has_succeeded() {
+        let moment = Moment { now: Time::ZERO, is_healed: false, is_calm: false };
+        let mut server = ServerContacts::default();
+        for answer in ["-CLUSTERDOWN no leader\r\n", "-MOVED 0 10.0.0.1:6379\r\n"] {
+            if let Some(reply) = reply_of(answer.as_bytes()) {
+                server.note_reply(reply, moment);
+            }
+        }
+        assert!(server.has_succeeded);
     }
 }
