@@ -24,15 +24,17 @@ pub(crate) fn rows(basis: &Basis) -> Vec<(&'static str, String)> {
     let checked = list(basis, check).unwrap_or_else(|| "only that no process failed".to_owned());
     let unchecked = list(basis, stopped_command);
     let unchecked = unchecked.map(|names| format!("the exit of {names}, which still ran at the end"));
-    let rows = [
+    let mut rows = vec![
         ("checked", Some(checked)),
         ("not checked", unchecked),
         ("at the end", list(basis, service)),
         ("faults hit", Some(faults(basis))),
-        // The summary of one run lists its faults and its operations.
-        ("outages", outages(basis.depth()).filter(|_| basis.runs() > 1)),
-        ("answered", answers(basis.depth()).filter(|_| basis.runs() > 1)),
     ];
+    // The summary of one run lists its faults and its operations.
+    if basis.runs() > 1 {
+        rows.push(("outages", outages(basis.depth())));
+        rows.push(("answered", answers(basis.depth())));
+    }
     rows.into_iter().filter_map(|(label, words)| Some((label, words?))).collect()
 }
 

@@ -67,8 +67,10 @@ impl FaultPlanner<'_> {
         let halvings = ((storm.len() as f64 / FAULTS_MIN).max(2.0) as u64).ilog2();
         let share = if is_whole { 1.0 } else { 1.0 / f64::from(1 << rng.random_range(1..=halvings)) };
         let outages = self.outages(swarm, rng);
-        let start =
-            outages.first().filter(|_| rng.random_bool(CALM_STARTS)).map_or(Time::ZERO, |(_, span)| span.end);
+        let start = match outages.first() {
+            Some((_, span)) if rng.random_bool(CALM_STARTS) => span.end,
+            _ => Time::ZERO,
+        };
         // A fault that is due at once may be the only one that a brief command meets.
         storm.retain(|entry| {
             entry.time().is_none_or(|at| at >= start && (at == Time::ZERO || rng.random_bool(share)))
@@ -97,7 +99,10 @@ impl FaultPlanner<'_> {
             // The load goes on after the last outage, for at least a quarter of its length.
             let lasts = spread(OUTAGE_MIN.max(longest / 8), longest, rng).max(OUTAGE_MIN);
             let lasts = lasts.min(self.quiet_from.since(at) * 4 / 5);
-            let Some(&kind) = kinds.choose(rng).filter(|_| lasts >= OUTAGE_MIN) else { break };
+            if lasts < OUTAGE_MIN {
+                break;
+            }
+            let Some(&kind) = kinds.choose(rng) else { break };
             let action = Action { aim: self.aim(kind, rng), ..usual(kind, &Draw::Fixed(lasts), false, rng) };
             let name = swarm_name(kind);
             let outage =

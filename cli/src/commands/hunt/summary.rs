@@ -145,7 +145,7 @@ pub(super) fn gaps(hunt: &Hunt<'_>, may_doubt: bool) -> Vec<(&'static str, Strin
     let mut gaps = basis.gaps();
     gaps.retain(|(gap, _)| doubt.as_ref().is_none_or(|doubt| doubt.warning() != *gap));
     let warnings = gaps.iter().map(|(gap, runs)| ("warning", one_line(&basis::gap(gap, *runs, basis))));
-    let thin = PointTally::of(hunt).filter(|_| may_doubt).and_then(|points| points.warning());
+    let thin = if may_doubt { PointTally::of(hunt).and_then(|points| points.warning()) } else { None };
     let warnings = warnings.chain(thin.map(|warning| ("warning", warning)));
     doubt.iter().map(|doubt| ("inconclusive", doubt.to_string())).chain(warnings).collect()
 }

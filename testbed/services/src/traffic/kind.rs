@@ -26,8 +26,8 @@ fn of_text(head: &[u8]) -> String {
         (_, Some(at)) => (&head[at..], 1),
         _ => (head, 2),
     };
-    let first_line = text.split(|byte| *byte == b'\n').next().filter(|_| count > 1);
-    Vec::from_iter(words(first_line.unwrap_or(text)).take(count)).join(" ")
+    let first_line = text.split(|byte| *byte == b'\n').next().unwrap_or(text);
+    Vec::from_iter(words(if count > 1 { first_line } else { text }).take(count)).join(" ")
 }
 
 fn of_binary(head: &[u8], len: usize) -> String {

@@ -164,7 +164,7 @@ impl PointLog {
         let known = self.requests.entry(service.to_owned()).or_default();
         let request = admitted(known, request.to_owned(), REQUESTS_PER_SERVICE).unwrap_or_default();
         let context = self.nodes.entry(node).or_default();
-        let after = context.latest_call.clone().filter(|_| !context.has_sent_since);
+        let after = if context.has_sent_since { None } else { context.latest_call.clone() };
         context.has_sent_since = true;
         let task = std::mem::take(&mut context.task);
         let step = NodeStep::Message(channel, kind);
