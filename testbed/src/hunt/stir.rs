@@ -98,3 +98,28 @@ impl LeaderWatch {
         planner.peers(node).into_iter().max_by_key(count).unwrap_or(node)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn lead(watch: &mut LeaderWatch, node: u16, nanos: u64) -> Option<Duration> {
+        let point = json!({ "service": "", "task": "Leading", "step": "DiskRead", "request": "" });
+        let occurrence = json!({ "at": Time(nanos), "node": node, "previous": Time::ZERO });
+        let point = serde_json::from_value(point).expect("the point should parse");
+        watch.observe(&point, &serde_json::from_value(occurrence).expect("the occurrence should parse"))
+    }
+
+    #[test]
+    fn failover_lasts_until_another_node_leads_within_the_outage() {
+        let watch = &mut LeaderWatch::default();
+        assert_eq!(lead(watch, 1, 5), None);
+        watch.note_failover(Time(10), Time(50));
+        assert_eq!(lead(watch, 1, 20), None);
+        assert_eq!(lead(watch, 2, 40), Some(Duration::from_nanos(30)));
+        watch.note_failover(Time(60), Time(70));
+        assert_eq!(lead(watch, 3, 90), None);
+    }
+}

@@ -75,3 +75,21 @@ impl Restarts {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_change_of_the_leader_brings_a_visit() {
+        let nodes = [NodeId(1), NodeId(2)];
+        let later = Time::ZERO + Duration::from_secs(1);
+        let mut restarts = Restarts::default();
+        restarts.observe_leader(Time::ZERO, nodes[0]);
+        restarts.observe_leader(Time::ZERO, nodes[0]);
+        assert!(restarts.take_visit(later, &nodes).is_none());
+        restarts.observe_leader(Time::ZERO, nodes[1]);
+        assert_eq!(restarts.take_visit(later, &nodes).map(|visit| visit.node), Some(nodes[1]));
+        assert_eq!(restarts.epoch(), 1);
+    }
+}
