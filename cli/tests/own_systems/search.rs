@@ -55,8 +55,19 @@ while True:
 fn hunt_strikes_one_point_again_and_again_in_one_run() {
     let Some(dir) = swapper("litter", "", RARE_KILLS) else { return };
     dir.write("a.py", LITTERER);
-    has(&dir.line("hunt s.toml --runs 8").exits(1).out, &["error: too much litter"]);
-    has(&dir.line(&format!("replay {} --allow-commands", dir.only_file("runs"))).exits(1).out, &["litter"]);
+    // Each tour draws its style, and only some styles strike that often. So one seed would show only its luck.
+    let mut finds = 0;
+    for seed in 0..8 {
+        let hunt = dir.line(&format!("hunt s.toml --runs 8 --seed {seed} --out runs-{seed}"));
+        if hunt.code == 0 {
+            continue;
+        }
+        has(&hunt.exits(1).out, &["error: too much litter"]);
+        let replay = dir.only_file(&format!("runs-{seed}"));
+        has(&dir.line(&format!("replay {replay} --allow-commands")).exits(1).out, &["litter"]);
+        finds += 1;
+    }
+    assert!(finds >= 4, "only {finds} of 8 hunts have found the litter");
 }
 
 #[test]
