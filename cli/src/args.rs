@@ -60,6 +60,8 @@ const EXIT_CODES: &str = "Exit codes:
 #[derive(Debug, Subcommand)]
 #[command(defer = true)]
 pub(crate) enum Command {
+    /// Test an application under faults, and explain each failure
+    Test(Box<crate::commands::test::TestArgs>),
     /// Run a scenario with one seed
     Run(RunArgs),
     /// Run scenarios with many seeds on all cores

@@ -10,6 +10,7 @@ use testbed::commands::{examine_host, missing_program};
 use testbed::fingerprint::Fingerprints;
 use testbed::replay::{ReplayError, ReplayFile, SavedRun};
 use testbed::report::GuestReport;
+use testbed::scenario::ReadyDependency;
 use testbed::spec::{CommandSpec, ContainerSpec, MissingVariables, ServiceSpec, VolumeSource};
 use testbed::{RunSpec, Seed};
 
@@ -183,7 +184,9 @@ pub(crate) fn require(spec: &RunSpec) -> Result<(), Problem> {
     }
     let from_shelf = real_systems::examine(commands)?;
     if let Some(program) = missing_program(spec) {
-        let help = match (from_shelf, commands.install.as_deref().map(one_line)) {
+        let install =
+            commands.install.as_deref().map(one_line).or_else(|| ReadyDependency::installation_of(&program));
+        let help = match (from_shelf, install) {
             (Some(shelf), Some(other)) => format!("install it with `{shelf}`, or with: {other}"),
             (Some(shelf), None) => format!("install it with `{shelf}`"),
             (None, Some(install)) => format!("the scenario says to install it with: {install}"),

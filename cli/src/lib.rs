@@ -96,6 +96,7 @@ fn run() -> Exit {
             Some(command) => commands::shards::run(command, &term),
             None => commands::sweep::run(*args, &term),
         },
+        Command::Test(args) => commands::test::run(*args, &term),
         Command::Hunt(args) => commands::hunt::run(&args, &term),
         Command::Explain(args) => commands::explain::run(&args, &term),
         Command::Budget(args) => commands::budget::run(&args, &term),
@@ -144,7 +145,9 @@ fn run() -> Exit {
 
 fn parse() -> Result<Args, clap::Error> {
     // Only an error can show the help, so only then is its page built.
-    let mut matches = Args::command().try_get_matches().or_else(|_| help::command().try_get_matches())?;
+    let mut matches = Args::command()
+        .try_get_matches()
+        .or_else(|_| help::command(std::env::args_os().any(|word| word == "-h")).try_get_matches())?;
     // Parsed seeds no longer tell `100` from `100..101`, so look at the text.
     let commands = iter::successors(Some(&matches), |outer| Some(outer.subcommand()?.1));
     let seeds = commands.filter_map(|command| command.try_get_raw("seeds").ok()?).flatten();

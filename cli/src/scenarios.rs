@@ -6,7 +6,7 @@ use std::path::Path;
 
 use testbed::bundle::Moment;
 use testbed::checker::formats::text;
-use testbed::scenario::{Scenario, ScenarioError, nearest, with_part};
+use testbed::scenario::{ReadyDependency, Scenario, ScenarioError, nearest, with_part};
 use testbed::twice::describe_changes;
 
 use crate::file_kind::FileKind;
@@ -77,6 +77,9 @@ pub(crate) fn read(scenario: &Path) -> Result<String, ScenarioError> {
     let built_in = BUILT_IN.iter().find(|(known, _)| *known == name && !scenario.is_file());
     if let Some((_, text)) = built_in {
         return with_part(&name, text, &built_in_part);
+    }
+    if let Some(ready) = ReadyDependency::ALL.iter().find(|it| name.strip_prefix("use/") == Some(it.name)) {
+        return Ok(ready.text.to_owned());
     }
     let is_name = !scenario.exists() && scenario.extension().is_none();
     let cause = if is_name { "no such file or built-in scenario".to_owned() } else { error.to_string() };

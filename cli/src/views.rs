@@ -86,6 +86,10 @@ impl HtmlReportArgs {
         Self { report: Some(path), open: false }
     }
 
+    pub(crate) fn default_to(&mut self, path: PathBuf) {
+        self.report.get_or_insert(path);
+    }
+
     pub(crate) fn path(&self) -> Option<&Path> {
         self.report.as_deref().or(self.open.then_some(Path::new(DEFAULT_REPORT_PATH)))
     }

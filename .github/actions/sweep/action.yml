@@ -1,10 +1,12 @@
 name: Seedbed sweep
-description: Sweeps scenarios, lists and annotates their findings, and uploads reports, replays and bundles.
+description: Tests or sweeps scenarios, lists and annotates their findings, and uploads reports, replays and bundles.
 inputs:
   scenarios:
-    description: Files, folders or built-in names. The default is that of seedbed.toml.
+    description: Files, folders or built-in names. The default is that of seedbed.toml, or the scenario of the folder.
   seeds:
-    description: The seeds, such as 0..1000.
+    description: The seeds of a sweep, such as 0..1000. Without seeds, arguments or a seedbed.toml, the action calls `seedbed test`.
+  for:
+    description: The time of the search, such as 10m.
   arguments:
     description: Further flags of `seedbed sweep`.
   seedbed:
@@ -27,6 +29,7 @@ runs:
       env:
         SCENARIOS: ${{ inputs.scenarios }}
         SEEDS: ${{ inputs.seeds }}
+        FOR: ${{ inputs.for }}
         ARGUMENTS: ${{ inputs.arguments }}
         SEEDBED: ${{ inputs.seedbed }}
         OUT: runs/${{ inputs.artifact }}

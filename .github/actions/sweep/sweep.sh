@@ -7,7 +7,11 @@ words=$(xargs printf '%s\n' <<<"${SCENARIOS-} ${ARGUMENTS-}")
 arguments=()
 [ -z "$words" ] || mapfile -t arguments <<<"$words"
 [ -z "${SEEDS-}" ] || arguments+=(--seeds "$SEEDS")
+[ -z "${FOR-}" ] || arguments+=(--for "$FOR")
 
 mkdir -p "$OUT"
+if [ -z "${SEEDS-}${ARGUMENTS-}" ] && [ -z "$(find . -name seedbed.toml -print -quit)" ]; then
+    exec "$SEEDBED" test "${arguments[@]}" --out "$OUT"
+fi
 # Seedbed itself prints the annotations, and writes the job's summary.
 exec "$SEEDBED" sweep "${arguments[@]}" --pack --out "$OUT" --report "$OUT/report.html" --junit "$OUT/junit.xml"

@@ -1,5 +1,6 @@
 //! `seedbed hunt`: runs the rounds of a search, and saves what it finds.
 
+pub(super) mod junit;
 mod page;
 mod points;
 mod share;
@@ -12,7 +13,7 @@ use std::time::Duration;
 
 use clap::{Args, ValueHint};
 use testbed::batch::Runner;
-use testbed::hunt::{Hunt, Trial};
+use testbed::hunt::{Hunt, HuntStage, Trial};
 use testbed::replay::SavedRun;
 use testbed::report::{Ending, Violation};
 use testbed::scenario::{Scenario, Source};
@@ -31,7 +32,8 @@ use crate::interrupt;
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
-use crate::term::Terminal;
+use crate::term::{OutputStream, Terminal};
+use crate::text::{counted, one_line, span};
 use crate::thread_pool::{ThreadPool, threads};
 use crate::triage::{self, Lead, Search, TriageArgs, job_summary};
 use crate::values::duration;
@@ -42,40 +44,49 @@ use share::SharedFolder;
 pub(crate) struct HuntArgs {
     /// Files, folders or built-in names
     #[arg(value_name = "SCENARIO", required = true, value_hint = ValueHint::AnyPath)]
-    scenarios: Vec<PathBuf>,
+    pub(super) scenarios: Vec<PathBuf>,
     /// The seed of the search
     #[arg(long, value_name = "N", default_value_t = 0)]
-    seed: u64,
+    pub(super) seed: u64,
     /// Stop after this time [default: 1m, unless --runs is given]
     #[arg(long = "for", value_name = "DURATION", value_parser = duration)]
-    time: Option<Duration>,
+    pub(super) time: Option<Duration>,
     /// Stop after this many runs
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
-    runs: Option<u64>,
+    pub(super) runs: Option<u64>,
     /// Stop after this many findings
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
-    max_failures: u32,
+    pub(super) max_failures: u32,
     /// The folder for replays
     #[arg(long, value_name = "DIR", default_value = "runs", value_hint = ValueHint::DirPath)]
-    out: PathBuf,
+    pub(super) out: PathBuf,
     /// Share the work through --out, to resume or to use several machines
     #[arg(long)]
-    share: bool,
+    pub(super) share: bool,
     #[command(flatten)]
-    changes: ScenarioChanges,
+    pub(super) changes: ScenarioChanges,
     #[command(flatten)]
-    limits: LimitArgs,
+    pub(super) limits: LimitArgs,
     /// Parallel runs [default: one per core]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u16).range(1..=JOBS_MAX))]
-    jobs: Option<u16>,
+    pub(super) jobs: Option<u16>,
     /// Print the result as JSON
     #[arg(long)]
-    json: bool,
+    pub(super) json: bool,
     /// Show the evidence of every finding, and the points that are left
     #[arg(long, short)]
-    verbose: bool,
+    pub(super) verbose: bool,
     #[command(flatten)]
-    triage: TriageArgs,
+    pub(super) triage: TriageArgs,
+}
+
+/// What `seedbed test` adds to a hunt. That hunt begins with a run without faults.
+pub(super) struct TestOptions {
+    /// The failures that are tried next.
+    pub(super) saved: Vec<SavedRun>,
+    pub(super) junit: PathBuf,
+    /// The command that repeats the call, without its `--runs`.
+    pub(super) words: Vec<String>,
 }
 
 type NumberedTrial = (u64, Trial);
@@ -91,6 +102,8 @@ struct HuntResults {
     inconclusive: Option<(u64, String)>,
     /// The first of those with bad input.
     bad_input: Option<BadTrial>,
+    /// Why a run without faults has not passed. That ends the search.
+    calm_failure: Option<String>,
     met_bug: bool,
     /// The usual claims that have become rare, each with its scenario.
     shifts: Vec<(String, Shift)>,
@@ -131,6 +144,8 @@ struct HuntDriver<'a> {
     time: Option<Duration>,
     watch: Stopwatch,
     counts: &'a ProgressCounts,
+    /// If given, it is told of each stage.
+    term: Option<&'a Terminal>,
 }
 
 /// The numbers of the progress line. The runner counts runs as they end, and each round corrects both numbers.
@@ -141,8 +156,20 @@ struct ProgressCounts {
 }
 
 pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
-    let (scenarios, changes) = (args.scenarios.clone(), args.changes.clone());
-    let work = RunSelectionArgs { scenarios, changes, ..RunSelectionArgs::default() }.load()?;
+    let selection = RunSelectionArgs {
+        scenarios: args.scenarios.clone(),
+        changes: args.changes.clone(),
+        ..RunSelectionArgs::default()
+    };
+    search(args, &selection.load()?.scenarios, None, term)
+}
+
+pub(super) fn search(
+    args: &HuntArgs,
+    scenarios: &[Scenario],
+    test: Option<&TestOptions>,
+    term: &Terminal,
+) -> Result<Exit, Problem> {
     let folder = ReplayFolder::open(&args.out, VERSION)?;
     args.triage.prepare()?;
     let time = args.time.or(args.runs.is_none().then_some(Duration::from_secs(60)));
@@ -161,24 +188,31 @@ pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
             violations: counts.findings.load(Ordering::Relaxed),
         });
     });
-    let driver = HuntDriver { args, runner, share, time, watch, counts };
+    let driver = HuntDriver { args, runner, share, time, watch, counts, term: test.map(|_| term) };
     let mut hunts: Vec<_> =
-        work.scenarios.iter().map(|it| Hunt::new(it, args.changes.bug, Seed(args.seed))).collect();
+        scenarios.iter().map(|it| Hunt::new(it, args.changes.bug, Seed(args.seed))).collect();
+    if let Some(test) = test {
+        junit::begin(&test.junit)?;
+        hunts.iter_mut().try_for_each(|hunt| hunt.open_with(&test.saved))?;
+    }
     let mut results = HuntResults::default();
     let ended = driver.search(&mut hunts, &mut results, &folder);
     let took = driver.watch.elapsed();
     drop(driver);
     let search = Search {
-        scenarios: &work.scenarios,
+        scenarios,
         bug: args.changes.bug,
         out: &args.out,
         args: &args.triage,
         jobs: args.jobs,
         limits: Some(limits),
     };
-    let triage = search.triage(results.leads(&work.scenarios), term);
+    let triage = search.triage(results.leads(scenarios), term);
     let end = (*ended.as_ref().unwrap_or(&End::Refused), took);
-    let exit = summary::show(args, &hunts, (&results, &triage), end, term);
+    let exit = summary::show(args, &hunts, (&results, &triage), end, test, term);
+    if let Some(test) = test {
+        junit::write(&hunts, &results, exit, took, &test.junit)?;
+    }
     let overview = page::overview(args, &hunts, &results, exit, took);
     job_summary::write(&triage, &format!("{}: {}", overview.title, overview.verdict), term);
     args.triage.page.write(term, || triage::page::chapters(&triage, overview))?;
@@ -192,6 +226,7 @@ impl HuntDriver<'_> {
         results: &mut HuntResults,
         folder: &ReplayFolder,
     ) -> Result<End, Problem> {
+        let mut announced = None;
         loop {
             if interrupt::is_requested() {
                 return Ok(End::Interrupted);
@@ -200,9 +235,12 @@ impl HuntDriver<'_> {
             {
                 return Ok(end);
             }
-            // Pick the scenario with the fewest simulated events, so that all scenarios get equal work.
-            let hunt =
-                hunts.iter_mut().min_by_key(|hunt| hunt.events()).expect("a hunt has at least one scenario");
+            // All scenarios finish a stage before the next begins. Then all get equal work.
+            let hunt = hunts.iter_mut().min_by_key(|hunt| (hunt.stage(), hunt.events()));
+            let hunt = hunt.expect("a hunt has at least one scenario");
+            if announced.replace(hunt.stage()) != Some(hunt.stage()) {
+                self.announce(hunt.stage());
+            }
             let mut taken = Vec::new();
             for (number, trial) in self.round(hunt, results)? {
                 if results.end(self.args).is_none() {
@@ -217,6 +255,17 @@ impl HuntDriver<'_> {
             self.counts.runs.store(results.runs, Ordering::Relaxed);
             self.counts.findings.store(results.found.len() as u64, Ordering::Relaxed);
         }
+    }
+
+    fn announce(&self, stage: HuntStage) {
+        let Some(term) = self.term else { return };
+        let text = match (stage, self.time, self.args.runs) {
+            (HuntStage::Calm, ..) => "running once without faults".to_owned(),
+            (HuntStage::Earlier, ..) => "trying the saved failures".to_owned(),
+            (_, Some(time), _) => format!("searching for {}", span(time)),
+            (_, None, runs) => format!("searching for {}", counted(runs.unwrap_or_default(), "run")),
+        };
+        term.write(OutputStream::Stderr, &format!("{text}\n"));
     }
 
     /// The trials of a round, by number. The last ones are missing if the search ends.
@@ -287,8 +336,9 @@ impl HuntResults {
     }
 
     fn end(&self, args: &HuntArgs) -> Option<End> {
-        let is_full =
-            self.found.len() + self.shifts.len() >= args.max_failures as usize || self.difference.is_some();
+        let is_full = self.found.len() + self.shifts.len() >= args.max_failures as usize
+            || self.difference.is_some()
+            || self.calm_failure.is_some();
         is_full.then_some(End::Failures).or((args.runs == Some(self.runs)).then_some(End::Done))
     }
 
@@ -319,6 +369,13 @@ impl HuntResults {
             self.inconclusive.get_or_insert_with(|| (0, what.clone())).0 += 1;
         }
         let ending = trial.ending();
+        if hunt.stage() == HuntStage::Calm {
+            self.calm_failure = match &trial.verdict {
+                Verdict::Ok => None,
+                Verdict::Violation(finding) => Some(one_line(&finding.message)),
+                Verdict::Inconclusive { what } => Some(one_line(what)),
+            };
+        }
         if let Ending::BadInput(why) = &ending
             && self.bad_input.is_none()
         {

@@ -35,6 +35,7 @@ mod steps;
 mod stop_early;
 pub(crate) mod storage;
 pub(crate) mod sweep;
+pub(crate) mod test;
 
 use std::path::Path;
 

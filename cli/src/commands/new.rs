@@ -1,5 +1,6 @@
 //! `seedbed new`: writes a scenario or a crate to start from.
 
+mod application;
 mod command;
 mod folder;
 mod node;
@@ -30,6 +31,12 @@ pub(crate) struct NewArgs {
     /// The scenario or the example to copy; `seedbed list scenarios` and `seedbed list examples` show them. A FILE without an ending also gets the drivers of real/NAME
     #[arg(long, value_name = "NAME", default_value = "template", value_hint = ValueHint::FilePath)]
     pub(crate) from: PathBuf,
+    /// Write a folder instead: an application over a database, for `seedbed test`
+    #[arg(long, conflicts_with_all = ["from", "crate", "command", "node", "lab"])]
+    pub(crate) application: bool,
+    /// Write SKILL.md instead, which teaches a coding agent to use `seedbed test`
+    #[arg(long, conflicts_with_all = ["from", "crate", "command", "node", "lab", "application"])]
+    pub(crate) skill: bool,
     /// Write a crate instead: a service and its test
     #[arg(long, group = "crate", conflicts_with = "from")]
     pub(crate) program: bool,
@@ -58,6 +65,13 @@ pub(crate) struct NewArgs {
 
 /// Writes the scenario or crate. Never overwrites a file.
 pub(crate) fn run(args: &NewArgs, term: &Terminal) -> Result<Exit, Problem> {
+    let named = (args.file != Path::new("-")).then_some(args.file.as_path());
+    if args.application {
+        return application::write_application(named, term);
+    }
+    if args.skill {
+        return application::write_skill(named, term);
+    }
     if let Some(given) = &args.command {
         return command::run(&args.file, given, term);
     }
@@ -99,10 +113,10 @@ fn write_example(args: &NewArgs, files: Vec<(&str, &str)>, term: &Terminal) -> R
     folder::write(path, files)?;
     let folder = quoted(&path.display().to_string());
     let scenario = quoted(&path.join(examples::SCENARIO).display().to_string());
-    let sweep = format!("{} sweep {scenario} --for 2min --max-failures 1", quoted(&myself()));
+    let test = format!("{} test {scenario}", quoted(&myself()));
     term.write(
         OutputStream::Stdout,
-        &format!("wrote {folder}; read its README.md, and find its bug with\n  {sweep}\n"),
+        &format!("wrote {folder}; read its README.md, and find its bug with\n  {test}\n"),
     );
     Ok(Exit::Holds)
 }

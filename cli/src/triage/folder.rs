@@ -13,7 +13,7 @@ use testbed::sweep::saved::fingerprint;
 use super::note;
 use crate::term::Terminal;
 
-const NAME: &str = "findings";
+pub(crate) const NAME: &str = "findings";
 /// The subfolder for findings that are gone.
 const GONE: &str = "gone";
 /// A file's name has this many characters of its signature.

@@ -27,6 +27,7 @@ use testbed::shrink::Effort;
 use testbed::sweep::KindEffect;
 use testbed::{Bug, RunSpec, Seed};
 
+pub(crate) use self::folder::NAME as FINDINGS;
 use self::folder::{FindingFolder, SavedFinding};
 use self::variants::Variants;
 use crate::cause::{CauseText, only_fault, symptoms};
@@ -260,7 +261,7 @@ fn keep(folder: &FindingFolder, lead: &Lead<'_>, tried: &Tried, term: &Terminal)
     folder.save(&replay, false).inspect_err(|error| note(&format!("not saved: {error}"), term)).ok()
 }
 
-fn note(text: &str, term: &Terminal) {
+pub(crate) fn note(text: &str, term: &Terminal) {
     term.write(OutputStream::Stderr, &format!("note        {}\n", one_line(text)));
 }
 
@@ -355,6 +356,11 @@ impl Triage<'_> {
         let rare = ["known", "undecided"].into_iter().filter(|status| count(status) > 0);
         counts.extend(rare.map(|status| format!("{} {status}", count(status))));
         self.is_compared.then(|| counts.join(", "))
+    }
+
+    /// Whether an earlier finding still shows, although no run of this search has it.
+    pub(crate) fn has_continuing_absentee(&self) -> bool {
+        self.absent.iter().any(|absent| matches!(absent.fate, Some(Retry::Continues)))
     }
 
     fn of_scenario(&self, name: &str) -> String {

@@ -1,5 +1,6 @@
 //! Services, and the user's own test of them.
 
+mod application;
 mod assertions;
 mod bad_input;
 mod basis;

@@ -67,14 +67,27 @@ impl Command {
     /// # Errors
     /// If there is no such executable file.
     pub fn locate_on(&self, host: &Host) -> Result<PathBuf, StartError> {
-        let folders = if self.program.contains('/') {
-            vec![PathBuf::new()]
-        } else {
-            host.search_path().into_iter().chain(env::split_paths(PATH)).collect()
-        };
-        let mut paths = folders.into_iter().map(|folder| host.absolute(&folder.join(&self.program)));
-        paths.find(|path| host.is_program(path)).ok_or_else(|| StartError::NoProgram(self.program.clone()))
+        let missing = || StartError::NoProgram(self.program.clone());
+        if self.program.contains('/') {
+            return Some(host.absolute(self.program.as_ref()))
+                .filter(|path| host.is_program(path))
+                .ok_or_else(missing);
+        }
+        let folders = host.search_path().into_iter().chain(env::split_paths(PATH));
+        // The folder is listed only if the others lack the program.
+        let last_folder = std::iter::once_with(|| postgres_folder(host));
+        let mut paths =
+            folders.chain(last_folder.flatten()).map(|folder| host.absolute(&folder.join(&self.program)));
+        paths.find(|path| host.is_program(path)).ok_or_else(missing)
     }
+}
+
+/// Debian keeps each version of PostgreSQL's server off the `PATH` (pg_wrapper(1)). This is the newest one's folder.
+fn postgres_folder(host: &Host) -> Option<PathBuf> {
+    let versions = Path::new("/usr/lib/postgresql");
+    let numbers =
+        host.list(versions).ok()?.into_iter().filter_map(|(name, _)| name.to_str()?.parse::<u32>().ok());
+    Some(versions.join(numbers.max()?.to_string()).join("bin"))
 }
 
 /// Why a command did not start.

@@ -13,11 +13,18 @@ pub(crate) struct Hosts {
     pub(crate) names: RefCell<BTreeMap<Address, Vec<String>>>,
     /// The addresses that guests see in place of those of the simulated network.
     pub(crate) addresses: RefCell<BTreeMap<Address, IpAddr>>,
+    /// The machines to which TCP ports of the loopback lead.
+    pub(crate) forwarded_ports: RefCell<BTreeMap<u16, Address>>,
 }
 
 impl Hosts {
     pub(crate) fn new(node: &Node) -> Self {
-        Self { node: node.clone(), names: RefCell::default(), addresses: RefCell::default() }
+        Self {
+            node: node.clone(),
+            names: RefCell::default(),
+            addresses: RefCell::default(),
+            forwarded_ports: RefCell::default(),
+        }
     }
 
     pub(crate) fn own_name(&self) -> String {

@@ -43,6 +43,7 @@ pub(crate) struct Kernel {
     pub(crate) futexes: FutexQueue,
     pub(crate) scheduler: Scheduler,
     pub(crate) network: Network,
+    pub(crate) loses_next_reply: Cell<bool>,
     pub(crate) ipc: Ipc,
     /// The cores that guests see. One thread runs at a time all the same.
     pub(crate) cores: Cell<u32>,
@@ -92,6 +93,7 @@ impl Kernel {
             futexes: FutexQueue::default(),
             scheduler: Scheduler::default(),
             network: Network::new(&hosts),
+            loses_next_reply: Cell::new(false),
             ipc: Ipc::default(),
             cores: Cell::new(1),
             memory_bytes: Cell::new(MEMORY_BYTES),

@@ -161,6 +161,16 @@ impl Linux {
         self.0.hosts.addresses.replace(addresses);
     }
 
+    /// Leads TCP connections to these ports of the loopback to other machines, unless a guest listens there.
+    pub fn forward_ports(&self, ports: BTreeMap<u16, Address>) {
+        self.0.hosts.forwarded_ports.replace(ports);
+    }
+
+    /// Decides whether the next bytes on a connection from another machine are lost. That resets the connection.
+    pub fn lose_next_reply(&self, is_lost: bool) {
+        self.0.loses_next_reply.set(is_lost);
+    }
+
     /// Whether a restart empties the folder of an absolute path.
     pub fn is_in_memory(&self, path: &Path) -> bool {
         self.0.files.is_in_memory(path)

@@ -43,6 +43,8 @@ pub struct Service {
     pub name: Located<String>,
     /// `image`. With only `build`, it is `PROJECT-SERVICE`.
     pub image: Located<String>,
+    /// Whether it has `build`.
+    pub is_built: bool,
     /// `entrypoint`, as arguments. An empty list clears the image's.
     pub entrypoint: Option<Located<Vec<String>>>,
     /// `command`, as arguments.

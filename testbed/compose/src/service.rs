@@ -38,6 +38,7 @@ pub(crate) fn read(
     let mut service = Service {
         name: name.clone(),
         image: report.check(image(name, fields, context)).unwrap_or_default(),
+        is_built: fields.get("build").is_some(),
         entrypoint: fields.read("entrypoint", |node| words::read(node, report)),
         command: fields.read("command", |node| words::read(node, report)),
         environment: environment.iter().map(|(name, value)| (name.clone(), value.text.clone())).collect(),

@@ -17,7 +17,8 @@ use crate::plan::{
 use crate::planning::fit::{longest, spread};
 use crate::planning::schedule::{fail_the_call, usual};
 use crate::scenario::fault::{SwarmFit, SwarmSpec};
-use crate::spec::{Exposure, RunSpec, ScheduleEntry};
+use crate::scenario::fault_details::SwarmOperator;
+use crate::spec::{Exposure, FaultDetails, RunSpec, ScheduleEntry};
 
 /// A read fails only if the error is in force at its end. A hard disk takes about this long.
 const READ_TIME: Duration = Duration::from_millis(20);
@@ -41,6 +42,8 @@ pub(super) enum Blow {
     Error(Kind),
     /// The message and the later ones between those two nodes are lost.
     LostMessage,
+    /// The reply is lost, and its connection is reset. A tour loses the next one, because the step has passed.
+    LostReply,
     /// The message is its sender's last, or its first that is lost.
     Isolation,
     /// The message and its sender's next ones arrive late.
@@ -55,7 +58,7 @@ impl Blow {
     /// The calls that replace a file have nearly the same outcome, so only one or two of them have much promise for a blow.
     #[rustfmt::skip]
     fn of(point: &Point, is_to_node: bool, is_to_peer: bool) -> &'static [(Self, f64)] {
-        use Blow::{Delay, Error, Isolation, Kill, LatePowerLoss, LostMessage, Pause, PowerLoss};
+        use Blow::{Delay, Error, Isolation, Kill, LatePowerLoss, LostMessage, LostReply, Pause, PowerLoss};
         use Kind::{IoError, NoSpace, SyncError};
 
         match point.step {
@@ -76,6 +79,8 @@ impl Blow {
             // Between two requests, a caller holds a lock or a transaction.
             NodeStep::Message(Channel::Request(_), _) if is_to_node =>
                 &[(Pause, 1.0), (Kill, 1.0), (LostMessage, 1.0)],
+            NodeStep::Message(Channel::Reply(_), _) if is_to_node =>
+                &[(LostReply, 2.0), (Kill, 1.0), (LostMessage, 1.0), (PowerLoss, 0.5), (Pause, 0.5)],
             _ if is_to_node => &[(Kill, 1.0), (LostMessage, 1.0), (PowerLoss, 0.5), (Pause, 0.5)],
             // Any other fault comes soon after a reply too.
             _ => &[(PowerLoss, 0.2), (Kill, 0.1)],
@@ -93,6 +98,7 @@ impl Blow {
             Self::PowerLoss | Self::LatePowerLoss => Kind::Crash,
             Self::Error(kind) => kind,
             Self::LostMessage | Self::Isolation => Kind::Partition,
+            Self::LostReply => Kind::Operator,
             Self::Delay => Kind::Clog,
             Self::Pause => Kind::Pause,
         }
@@ -142,8 +148,29 @@ impl BlowPlanner {
     }
 
     fn targets(&self, kind: Kind) -> Vec<NodeId> {
-        let is_drawn = self.swarm.kinds.contains(&kind) && self.swarm.on.max().0 > 0.0;
-        if is_drawn { self.exposure.candidates(&swarm_name(kind), kind) } else { Vec::new() }
+        let is_listed = if kind == Kind::Operator {
+            self.lost_reply().is_some()
+        } else {
+            self.swarm.kinds.contains(&kind)
+        };
+        let is_drawn = is_listed && self.swarm.on.max().0 > 0.0;
+        if is_drawn { self.exposure.candidates(&self.name_of(kind), kind) } else { Vec::new() }
+    }
+
+    /// It is the only fault with the kind `operator` that a blow can be.
+    fn lost_reply(&self) -> Option<&SwarmOperator> {
+        let is_lost_reply = |name| {
+            let details = self.spec.fault_details.get(name);
+            details.is_some_and(|it| it.own_kind.as_deref() == Some(FaultDetails::LOST_REPLY))
+        };
+        self.swarm.operators.iter().find(|operator| is_lost_reply(&operator.name))
+    }
+
+    fn name_of(&self, kind: Kind) -> String {
+        match self.lost_reply() {
+            Some(own) if kind == Kind::Operator => own.name.clone(),
+            _ => swarm_name(kind),
+        }
     }
 
     pub(super) fn has_peers(&self, node: NodeId) -> bool {
@@ -276,7 +303,13 @@ impl BlowPlanner {
             }
             range => lasts.clamp(range.min(), self.longest()),
         };
-        Action { aim: Targets::Nodes(vec![target]), ..usual(kind, &Draw::Fixed(allowed), false, rng) }
+        let action = match self.lost_reply() {
+            Some(own) if kind == Kind::Operator => {
+                Action { lasts: Some(Draw::Fixed(allowed)), ..own.action() }
+            }
+            _ => usual(kind, &Draw::Fixed(allowed), false, rng),
+        };
+        Action { aim: Targets::Nodes(vec![target]), ..action }
     }
 
     /// The kind of fault that takes a node away. It is the `preferred` one if the swarm allows that.
@@ -286,7 +319,7 @@ impl BlowPlanner {
 
     /// Returns its name.
     pub(super) fn add_fault(&mut self, action: Action, at: Time, call: Option<AwaitedCall>) -> String {
-        let name = format!("{}#aimed{}", swarm_name(action.kind), self.spec.schedule.len() + 1);
+        let name = format!("{}#aimed{}", self.name_of(action.kind), self.spec.schedule.len() + 1);
         let fault = PlannedFault { id: 0, name: name.clone(), trigger: Trigger::At(at), action };
         // A late power loss may fall into the quiet tail.
         if at < self.spec.quiet_from {

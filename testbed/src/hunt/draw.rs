@@ -77,6 +77,7 @@ impl Hunt<'_> {
                 let may_stall = |node: &NodeId| self.may_stall(*node);
                 self.places.trial(self.scenario.spec(seed, self.bug)?, *turn, may_stall, rng).into()
             }
+            TrialPlan::Given(spec) => return Ok(RunSpec::clone(spec).into()),
             TrialPlan::Survey => self.planner(swarm(), short_seed(swarm(), seed, rng))?.spec.into(),
             TrialPlan::Tour(itinerary) => {
                 let planner = self.planner(swarm(), short_seed(swarm(), seed, rng))?;

@@ -60,6 +60,8 @@ impl Hunt<'_> {
             trial.struck_points.push((strike.point.clone(), strike.blow));
         }
         match &run.ending {
+            // No seed of the scenario gives such a run, so a later trial could not repeat it.
+            Ending::Passed if matches!(plan, TrialPlan::Given(_)) => {}
             Ending::Passed => self.add_lessons(trial, drawn, &run, &coverage),
             Ending::Violation(_) if drawn.tour.is_some() => run = repeat_tour(spec, trial, &log, exceeded)?,
             // A run that collects coverage may stop early, and a replay never does.

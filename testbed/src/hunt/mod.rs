@@ -27,6 +27,7 @@ mod corpus;
 mod draw;
 mod execution;
 mod itinerary;
+mod opening;
 mod places;
 mod round;
 mod sites;
@@ -48,6 +49,7 @@ use sim::rng::{Keys, Purpose};
 use self::budget::{TrialBudget, TrialKind};
 use self::corpus::StateCorpus;
 use self::execution::with_aimed_faults;
+pub use self::opening::HuntStage;
 use self::places::LivePlaces;
 use self::round::TrialPlan;
 use self::sites::SiteBook;
@@ -73,6 +75,9 @@ pub struct Hunt<'a> {
     budget: TrialBudget,
     /// The trials of the current round.
     plans: Vec<TrialPlan>,
+    stage: HuntStage,
+    /// The trials of earlier failures, until their round begins.
+    earlier_plans: Vec<TrialPlan>,
     usual: UsualTally,
     properties: Properties,
     basis: Basis,
@@ -99,6 +104,8 @@ impl<'a> Hunt<'a> {
             events: 0,
             budget: TrialBudget::default(),
             plans: Vec::new(),
+            stage: HuntStage::Search,
+            earlier_plans: Vec::new(),
             usual: UsualTally::default(),
             properties: Properties::default(),
             basis: Basis::default(),

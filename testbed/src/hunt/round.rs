@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use run::RunSpec;
 use sim::rng::Purpose;
 
 use super::budget::{Shares, TrialKind};
 use super::itinerary::Itinerary;
 use super::strike::Strike;
-use super::{Hunt, places};
+use super::{Hunt, HuntStage, places};
 use crate::report::PropertyKind;
 
 /// Rounds start small, so that the search learns early. They grow, so that many workers have work.
@@ -33,12 +34,14 @@ pub(super) enum TrialPlan {
     Survey,
     Strike(Strike),
     Tour(Itinerary),
+    /// A run of the opening.
+    Given(Box<RunSpec>),
 }
 
 impl TrialPlan {
     pub(super) fn kind(&self) -> TrialKind {
         match self {
-            Self::Whole => TrialKind::Whole,
+            Self::Whole | Self::Given(_) => TrialKind::Whole,
             Self::Branch { is_long: true } => TrialKind::Long,
             Self::Branch { is_long: false } => TrialKind::Short,
             Self::Places(_) => TrialKind::Places,
@@ -50,9 +53,16 @@ impl TrialPlan {
 
 impl Hunt<'_> {
     pub(super) fn plan_round(&mut self) {
+        if !self.earlier_plans.is_empty() {
+            self.stage = HuntStage::Earlier;
+            self.plans = std::mem::take(&mut self.earlier_plans);
+            return;
+        }
+        let is_first = self.trials == 0 || self.stage != HuntStage::Search;
+        self.stage = HuntStage::Search;
         if self.scenario.commands().is_some() {
             // Nothing can be aimed before a run has shown the points.
-            if self.trials == 0 && self.scenario.swarm.is_some() {
+            if is_first && self.scenario.swarm.is_some() {
                 let tour = || TrialPlan::Tour(Itinerary::default());
                 self.plans = vec![TrialPlan::Whole, tour(), tour(), TrialPlan::Survey];
                 return;

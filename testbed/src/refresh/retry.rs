@@ -3,7 +3,9 @@
 use contract::{Bug, Bugs};
 use run::{RunContext, RunSpec};
 
+use super::nearby::Neighbourhood;
 use super::outcome::has_saved_verdict;
+use super::search::TURNS;
 use super::search_nearby;
 use crate::batch::{Runner, Workers};
 use crate::replay::SavedRun;
@@ -54,6 +56,14 @@ pub fn retry(
     } else {
         Retry::Undecided
     }
+}
+
+/// The saved run and one neighbour at each usual distance, all with the scenario's present commands.
+pub(crate) fn similar_specs(saved: &SavedRun, scenario: &Scenario, bug: Option<Bug>) -> Vec<RunSpec> {
+    let Some(spec) = present_spec(saved, scenario, bug) else { return Vec::new() };
+    let near = Neighbourhood { saved: spec.clone(), scenario: Some(scenario) };
+    let neighbours = (0..).zip(TURNS).filter_map(|(number, distance)| near.spec(*distance, number));
+    [spec].into_iter().chain(neighbours).collect()
 }
 
 /// The saved run with the scenario's present commands. If more than those has changed, it is the saved seed.

@@ -17,7 +17,8 @@ const FIRST_ROUND_EVENTS: u64 = 200_000;
 /// The distances of a round, nearest first.
 const ROUND: [Distance; 7] = [World, Timing, Operations, Repeated, Unshrunk, Kinds, Scenario];
 /// The distances of successive runs of commands.
-const TURNS: &[Distance] = &[Repeated, Timing, Kinds, Unshrunk, Repeated, Operations, Kinds, Scenario];
+pub(super) const TURNS: &[Distance] =
+    &[Repeated, Timing, Kinds, Unshrunk, Repeated, Operations, Kinds, Scenario];
 /// The same, if the saved faults name addresses in a program. A new build moves those, so most turns draw new ones.
 const TURNS_WITH_PLACES: &[Distance] = &[Timing, Kinds, Unshrunk, Scenario, Kinds, Unshrunk, Kinds, Scenario];
 

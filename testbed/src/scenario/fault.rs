@@ -433,7 +433,10 @@ pub(super) fn check_swarm(
     }
     let mut drawn = match swarm.kinds {
         Some(_) => Vec::new(),
-        None => Vec::from_iter(KINDS.iter().filter(|info| is_usual(info.kind, &operators, bounds))),
+        None => {
+            let usual = KINDS.iter().filter(|info| is_usual(info.kind, &operators, bounds));
+            usual.chain(super::fault_details::usual_own_kinds(bounds.services)).collect()
+        }
     };
     drawn.extend(swarm.kinds.iter().flatten().map(|name| kind_info(&name.value)));
     let mut listed = swarm.kinds.iter().flatten().chain(&swarm.more_kinds);

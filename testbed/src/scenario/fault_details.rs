@@ -57,6 +57,11 @@ impl SwarmOperator {
     }
 }
 
+/// The services' own faults that a swarm draws without a list of kinds.
+pub(super) fn usual_own_kinds(has_services: bool) -> impl Iterator<Item = &'static KindInfo> {
+    run::commands::fault_kinds().filter(move |info| has_services && info.is_own())
+}
+
 /// The details with which every fault of a kind begins.
 fn details_of(info: &KindInfo) -> FaultDetails {
     let mut details = FaultDetails::default();
@@ -101,7 +106,9 @@ pub(super) fn resolve(
     }
     let in_swarm =
         file.swarm.iter().flat_map(|swarm| swarm.value.kinds.iter().flatten().chain(&swarm.value.more_kinds));
-    for info in in_swarm.map(|name| kind_info(&name.value)).filter(|info| info.is_own()) {
+    let has_default_kinds = file.swarm.as_ref().is_some_and(|swarm| swarm.value.kinds.is_none());
+    let usual = usual_own_kinds(has_default_kinds && !file.services.0.is_empty());
+    for info in in_swarm.map(|name| kind_info(&name.value)).filter(|info| info.is_own()).chain(usual) {
         resolved.details.insert(info.swarm_name(), details_of(info));
     }
     for (name, WithSpan { value: fault, span }) in fault_names(&file.faults).into_iter().zip(&mut file.faults)
@@ -232,6 +239,9 @@ impl Resolver<'_> {
                 format!("{name} is no replica of the services in `among`"),
                 "leave one of the two out",
             );
+        } else if is_spared && commands.replica(node).is_some_and(|(service, _)| service.is_dependency) {
+            let help = "name another node, or set dependency = false for its service";
+            self.refuse(span, format!("{name} is a dependency, and is spared from this fault"), help);
         } else if is_spared {
             self.refuse(
                 span,

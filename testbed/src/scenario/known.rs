@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use contract::NodeId;
 use run::RunResult;
+use run::spec::{CommandSpec, ServiceSpec};
 use serde::{Deserialize, Serialize};
 use timeline::NodeNames;
 
@@ -89,6 +90,9 @@ pub struct KnownFinding {
     situations: BTreeSet<String>,
     fault: Option<String>,
     loss: Option<LossPattern>,
+    /// Whether it stands for any failure of a dependency itself.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_of_dependency: bool,
 }
 
 impl KnownFinding {
@@ -103,7 +107,7 @@ impl KnownFinding {
 
     /// Whether it accepts a failure together with others that have other causes. `signature` is the short form of `full`.
     pub(crate) fn is_broad_for(&self, signature: &str, full: &str) -> bool {
-        if full != signature && self.signatures.iter().any(|listed| listed == full) {
+        if self.is_of_dependency || full != signature && self.signatures.iter().any(|listed| listed == full) {
             return false;
         }
         let check = signature.split('/').next().unwrap_or_default();
@@ -199,6 +203,7 @@ pub(super) fn read(
             situations: read_situations(file, given, problems),
             fault: given.fault.map(|kind| kind.text.to_owned()),
             loss: given.loss.as_ref().map(LossPattern::of),
+            is_of_dependency: false,
         };
         if let Some(WithSpan { value: OneOrMany(rows), .. }) = &given.rows {
             refuse_unknown_rows(file, rows, problems);
@@ -209,6 +214,23 @@ pub(super) fn read(
         findings.push(finding);
     }
     findings
+}
+
+/// A dependency that stops or does not come back says nothing about the application.
+pub(super) fn of_dependencies(commands: &CommandSpec) -> Vec<KnownFinding> {
+    let finding = |service: &ServiceSpec| KnownFinding {
+        name: format!("failure of the dependency {}", service.name),
+        reason: "It stopped, or did not get ready again. That is no finding against the application."
+            .to_owned(),
+        signatures: ["node-stopped", "not-ready"].map(str::to_owned).into(),
+        nodes: commands.nodes_of(&service.name).map(BTreeSet::from_iter),
+        output: None,
+        situations: BTreeSet::new(),
+        fault: None,
+        loss: None,
+        is_of_dependency: true,
+    };
+    commands.services.iter().filter(|service| service.is_dependency).map(finding).collect()
 }
 
 fn refuse_empty_values(given: &Known, problems: &mut ProblemList) {

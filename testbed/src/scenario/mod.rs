@@ -27,6 +27,7 @@ mod condition;
 mod containers;
 pub(crate) mod date;
 mod decode;
+mod dependencies;
 mod diagnostic;
 pub(crate) mod fault;
 pub(crate) mod fault_details;
@@ -59,6 +60,7 @@ pub(crate) mod sql;
 mod target;
 mod templates;
 mod topology;
+mod tree;
 mod warnings;
 
 use std::collections::BTreeMap;
@@ -88,6 +90,7 @@ use crate::registry;
 
 pub use comparison::ComparisonPlan;
 pub(crate) use decode::WithSpan;
+pub use dependencies::ReadyDependency;
 pub use diagnostic::{Diagnostic, ScenarioError, nearest, suggest};
 pub use fault::keys;
 pub use imports::is_compose;
@@ -115,6 +118,7 @@ pub struct Scenario {
     pub(crate) fault_details: BTreeMap<String, FaultDetails>,
     known: Vec<KnownFinding>,
     import_warnings: Vec<(String, &'static str)>,
+    unbuilt_services: Vec<String>,
 }
 
 /// The inputs of a scenario, sufficient to parse it again.
@@ -229,12 +233,17 @@ impl Scenario {
             // Stop here: after a syntax error the TOML tree is unreliable, so field checks would mislead.
             return Err(problems.into_error(&sources));
         }
+        dependencies::resolve(root.get_mut());
         let imported = imports::resolve(root.get_mut(), &mut sources, &mut problems);
         let text =
             imported.text.or(part.map(|part| part.inline_into(text))).unwrap_or_else(|| text.to_owned());
         let source = Source { file: file.to_owned(), text, set: set.to_vec(), row: row.map(str::to_owned) };
         let scenario = Self::decode(source, root, sources, imported.variables, problems)?;
-        Ok(Self { import_warnings: imported.warnings, ..scenario })
+        Ok(Self {
+            import_warnings: imported.warnings,
+            unbuilt_services: imported.unbuilt_services,
+            ..scenario
+        })
     }
 
     /// Checks a tree that has its row, its overrides and its imports.
@@ -283,7 +292,8 @@ impl Scenario {
         swarm.iter_mut().filter(|_| commands.is_some()).for_each(|swarm| topology::fit(swarm, root));
         let names = commands.as_ref().map(CommandSpec::node_names).unwrap_or_default();
         let places = Places::read(&decoded, geography.as_ref(), &names, &mut problems);
-        let known = known::read(&decoded, source.row.as_deref(), &names, &mut problems);
+        let mut known = known::read(&decoded, source.row.as_deref(), &names, &mut problems);
+        known.extend(commands.iter().flat_map(known::of_dependencies));
         if let Some(options) = root.get("cluster").and_then(|cluster| cluster.get_ref().get("options"))
             && decoded.cluster.options.is_fixed()
             && !has_command
@@ -306,6 +316,7 @@ impl Scenario {
             fault_details: resolved.details,
             known,
             import_warnings: Vec::new(),
+            unbuilt_services: Vec::new(),
         };
         // Protocol options can be random, and only concrete values can be validated. Build the run for seed 0 to check
         // one set of values.
@@ -331,6 +342,16 @@ impl Scenario {
     /// Whether its runs have clients.
     pub fn has_clients(&self) -> bool {
         !self.file.workloads.is_empty()
+    }
+
+    /// Whether it lists a fault, or has a swarm.
+    pub fn has_faults(&self) -> bool {
+        !self.faults.is_empty() || self.swarm.is_some()
+    }
+
+    /// The services that its Compose file only pulls, if that builds others. A service with the key `dependency` is left out.
+    pub fn unbuilt_services(&self) -> &[String] {
+        &self.unbuilt_services
     }
 
     /// The findings that it accepts, in the order of its file.

@@ -230,6 +230,8 @@ sets! {
     Models, "model", checker::models::AnyModel::all().map(|model| model.name()).collect();
     /// The exits after which a service's process starts again.
     RestartPolicies, "restart policy", vec!["no", "on-failure", "always"];
+    /// The values of `use`.
+    ReadyDependencies, "dependency", super::ReadyDependency::ALL.iter().map(|it| it.name).collect();
     /// The signals of a graceful stop.
     Signals, "signal", run::spec::SignalName::ALL.map(|(name, _)| name).into();
     /// The encodings of keys and values in HTTP.

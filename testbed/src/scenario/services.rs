@@ -11,7 +11,7 @@ use super::commands::NodeOverrides;
 use super::containers::Container;
 use super::decode::{Decode, OneOrMany, TextTable, TomlValue, WithSpan, mismatch, section};
 use super::diagnostic::{ProblemList, nearest, suggest};
-use super::names::{RestartPolicies, Signals, ValidatedName};
+use super::names::{ReadyDependencies, RestartPolicies, Signals, ValidatedName};
 use super::target::Endpoint;
 use super::templates::TemplateReader;
 
@@ -29,6 +29,12 @@ section! {
     Service {
         /// The process of each replica. No shell reads it. A list gives its versions. With an image, it is optional and follows the entry point.
         "command" command: Option<WithSpan<OneOrMany>>,
+        /// A ready dependency, which gives the keys that are left out. One of `mariadb`, `postgres` or `redis`.
+        "use" ready_dependency: Option<WithSpan<ValidatedName<ReadyDependencies>>>,
+        /// Whether you trust it, and test only what relies on it. Its disk, its clock and its threads then get no faults.
+        "dependency" is_dependency: bool = "false",
+        /// TCP ports of `localhost` that lead to its first replica, on each machine that does not listen there itself.
+        "local-ports" local_ports: Vec<WithSpan<u16>> = "[]",
         /// Replaces the entry point and the command of the image.
         "entrypoint" entrypoint: Option<Text>,
         /// Number of replicas.
@@ -136,6 +142,7 @@ pub(super) fn arrange(services: &mut TextTable<Service>, problems: &mut ProblemL
     services.0.sort_by_key(|(name, _)| name.span.start);
     let names = Vec::from_iter(services.0.iter().map(|(name, _)| name.value.as_str()));
     let mut addresses = BTreeSet::new();
+    let mut local_ports = BTreeSet::new();
     let mut total = 0;
     for (name, service) in &services.0 {
         if let Some(why) = refuse_name(&name.value, &names) {
@@ -155,6 +162,14 @@ pub(super) fn arrange(services: &mut TextTable<Service>, problems: &mut ProblemL
                 name.span.clone(),
                 "`command` is missing",
                 guess.as_deref().unwrap_or("give a `command` or an `image`"),
+            );
+        }
+        for port in service.local_ports.iter().filter(|port| !local_ports.insert(port.value)) {
+            let message = format!("port {} of localhost already leads to a service", port.value);
+            problems.add_with_help::<()>(
+                port.span.clone(),
+                message,
+                "set `local-ports = []` for one of the two",
             );
         }
         if let Some(address) = &service.address
@@ -268,6 +283,8 @@ impl TemplateReader<'_> {
             Spared::Part(part) => spec.spared_part = Some(part),
         }
         spec.is_replicated = given.is_replicated;
+        spec.is_dependency = given.is_dependency;
+        spec.local_ports = given.local_ports.iter().map(|port| port.value).collect();
         spec.after_start =
             given.after_start.iter().flat_map(|list| &list.0).map(|name| name.value.clone()).collect();
         spec.post_start = given.post_start.iter().map(|hook| self.hook(hook)).collect();
@@ -277,6 +294,12 @@ impl TemplateReader<'_> {
         spec.aliases = aliases.map(|name| self.alias(name, spec.address)).collect();
         spec.has_templates = given.has_templates.as_ref().is_some_and(|it| it.value);
         spec.container = self.container(&given.container);
+        if let Some(ready) = &given.ready_dependency
+            && spec.container.is_some()
+        {
+            let help = "`use` runs a program of this machine: for an image, write dependency = true";
+            self.refuse(&ready.span, "the service has an image too", help);
+        }
         if spec.container.is_none() {
             let users = given.post_start.iter().flat_map(|hook| &hook.user);
             let texts = given.entrypoint.iter().chain(users).map(|it| &it.span);

@@ -9,15 +9,16 @@ use testbed::report::{Explanation, Finding, Violation};
 use testbed::sweep::{self, End};
 
 use super::points::PointTally;
-use super::{BadTrial, HuntArgs, HuntFinding, HuntResults};
+use super::{BadTrial, HuntArgs, HuntFinding, HuntResults, TestOptions};
 use crate::basis;
 use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
+use crate::commands::sweep::args::option;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::properties;
 use crate::show::bug_not_reached;
 use crate::term::{Style, Terminal};
-use crate::text::{count, counted, one_line, span};
+use crate::text::{command_line, count, counted, one_line, span};
 use crate::triage::text::FindingsText;
 use crate::triage::{self, Lead, Triage};
 use crate::wrap::wrapped;
@@ -30,6 +31,7 @@ pub(super) fn show(
     hunts: &[Hunt<'_>],
     (results, triage): (&HuntResults, &Triage<'_>),
     (end, took): (End, Duration),
+    test: Option<&TestOptions>,
     term: &Terminal,
 ) -> Exit {
     let states: u64 = hunts.iter().map(|hunt| hunt.states() as u64).sum();
@@ -46,7 +48,7 @@ pub(super) fn show(
             "properties": Vec::from_iter(hunts.iter().filter_map(properties_document)),
             "basis": Vec::from_iter(hunts.iter().filter_map(basis_document)),
             "points": Vec::from_iter(hunts.iter().filter_map(points_document)),
-            "deterministic": results.difference.is_none(),
+            "deterministic": results.difference.is_none(), "failure_without_faults": results.calm_failure,
         });
         triage::json::add(triage, &mut document);
         term.json(&document);
@@ -77,6 +79,14 @@ pub(super) fn show(
     let of = |scenario: &str| if hunts.len() > 1 { format!(" of {scenario}") } else { String::new() };
     for hunt in hunts {
         let of = of(&hunt.scenario().name());
+        let services = hunt.scenario().commands().into_iter().flat_map(|commands| &commands.services);
+        let dependencies = Vec::from_iter(services.filter(|it| it.is_dependency).map(|it| it.name.as_str()));
+        if !dependencies.is_empty() {
+            lines.push(wrapped(
+                "  trusted     ",
+                &format!("the dependencies{of}: {}", dependencies.join(", ")),
+            ));
+        }
         lines.extend(properties::sum_table(hunt.properties(), false).lines().map(str::to_owned));
         if let Some((name, status)) = hunt.properties().missed().next().filter(|_| findings == 0) {
             lines.push(wrapped("  inconclusive: ", &one_line(&(properties::miss(name, status) + &of))));
@@ -116,7 +126,15 @@ pub(super) fn show(
     for lost in results.found.iter().filter_map(|finding| finding.kept.lost.as_ref()) {
         lines.push(format!("save the next line as a file for `seedbed replay`:\n{}", json!(lost.replay)));
     }
-    if matches!(end, End::Time | End::Interrupted) {
+    if let Some(why) = &results.calm_failure {
+        lines.push(wrapped(
+            "",
+            &format!("nothing was searched, because the run without faults does not pass: {why}"),
+        ));
+    } else if let Some(test) = test {
+        let words = [test.words.clone(), option("runs", [results.runs.max(1)])].concat();
+        lines.push(term.folder(out).command("repeat: ", &command_line(&words)).trim_end().to_owned());
+    } else if matches!(end, End::Time | End::Interrupted) {
         let why = if end == End::Time { "the time is up" } else { "interrupted" };
         let how = if args.share { "the same command goes on" } else { "another --seed searches elsewhere" };
         lines.push(format!("{why}; {how}"));
@@ -129,7 +147,7 @@ pub(super) fn show(
     match end {
         End::Interrupted => Exit::Interrupted,
         _ if results.difference.is_some() => Exit::Diverged,
-        _ if findings > 0 => Exit::Violation,
+        _ if findings > 0 || test.is_some() && triage.has_continuing_absentee() => Exit::Violation,
         _ if results.inconclusive.is_some() || unmet.is_some() || results.runs == 0 => Exit::Inconclusive,
         _ if hunts.iter().any(|hunt| hunt.basis().doubt().is_some()) => Exit::Inconclusive,
         _ if hunts.iter().any(Hunt::has_only_known_findings) => Exit::Inconclusive,

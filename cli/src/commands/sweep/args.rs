@@ -17,7 +17,7 @@ use crate::triage::TriageArgs;
 use crate::values::duration;
 
 /// The default of `--max-failures`.
-pub(super) const MAX_FAILURES: u32 = 10;
+pub(crate) const MAX_FAILURES: u32 = 10;
 
 #[derive(Debug, Default, Args)]
 #[command(args_conflicts_with_subcommands = true, disable_help_subcommand = true)]
@@ -116,7 +116,7 @@ pub(crate) enum JsonFormat {
 }
 
 /// `--junit *.toml` must not overwrite a scenario.
-pub(super) fn junit(text: &str) -> Result<PathBuf, String> {
+pub(crate) fn junit(text: &str) -> Result<PathBuf, String> {
     if text.to_ascii_lowercase().ends_with(".toml") {
         return Err("this looks like a scenario; name the report, such as junit.xml".to_owned());
     }

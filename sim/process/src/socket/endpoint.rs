@@ -115,6 +115,15 @@ impl Endpoint {
         claim.map_or_else(|| self.bind(&self.name(self.bound.get()), options), Ok)
     }
 
+    /// The other machine's address, if a port of the loopback leads there.
+    pub(super) fn forwarded(&self, name: &SocketName) -> Option<SocketName> {
+        let address = self.address(name).ok()?;
+        let machine = *self.ports.hosts.forwarded_ports.borrow().get(&address.port())?;
+        let is_local = address.ip().is_loopback() || address.ip().is_unspecified();
+        (is_local && !self.ports.has_listener(address.port()))
+            .then(|| self.name((ip_of(machine), address.port()).into()))
+    }
+
     /// Only the machines of the run have a route.
     pub(super) fn route(&self, name: &SocketName, options: &Options) -> nix::Result<Route> {
         let mut destination = self.address(name)?;

@@ -64,6 +64,10 @@ impl Ports {
         self.claims.borrow().get(&port).is_some_and(|claims| claims.iter().any(condition))
     }
 
+    pub(super) fn has_listener(&self, port: u16) -> bool {
+        self.has_claim(port, |claim| claim.is_held() && claim.is_listening.get())
+    }
+
     fn lasts(&self, claim: &Rc<Claim>) -> bool {
         claim.is_held() || self.hosts.node.clock().0 < claim.waits_until.get()
     }

@@ -84,7 +84,8 @@ impl TcpSocket {
     }
 
     fn begin_connecting(&self, name: &SocketName, caller: &Caller<'_>) -> nix::Result<()> {
-        let route = self.endpoint.route(name, &self.common.options)?;
+        let forwarded = self.endpoint.forwarded(name);
+        let route = self.endpoint.route(forwarded.as_ref().unwrap_or(name), &self.common.options)?;
         self.endpoint.connect(route, &self.common.options)?;
         (caller.kernel.observer)(Observation::Connects(Some(route.destination)));
         let local = self.endpoint.local.get();
@@ -105,6 +106,15 @@ impl TcpSocket {
         self.common.shut.take();
         self.enter(Phase::Connecting { _task: task });
         Err(Errno::EINPROGRESS)
+    }
+
+    /// Whether its bytes would reach a client on another machine.
+    fn is_replying(&self) -> bool {
+        let is_remote =
+            |peer: SocketAddr| !peer.ip().is_loopback() && peer.ip() != self.endpoint.local.get().ip();
+        self.is_accepted.get()
+            && self.state() == State::Established
+            && self.endpoint.peer.get().is_some_and(is_remote)
     }
 
     /// The side that sends the first FIN keeps its port for a while (RFC 9293, section 3.6.1).
@@ -247,6 +257,12 @@ impl Socket for TcpSocket {
             });
         }
         match self.connection() {
+            Some(connection) if self.is_replying() && caller.kernel.loses_next_reply.take() => {
+                // The server believes that it has answered.
+                connection.stream.reset();
+                self.common.changed();
+                Ok(bytes.len())
+            }
             Some(connection) if !self.common.shut.get().writing => connection.send(bytes),
             None if self.state() == State::SynSent => Err(Errno::EAGAIN),
             _ => Err(self.take_error().unwrap_or(Errno::EPIPE)),

@@ -43,6 +43,9 @@ pub enum StallPlaces {
 }
 
 impl FaultDetails {
+    /// The [own kind](Self::own_kind) that loses a reply.
+    pub const LOST_REPLY: &str = "lost-reply";
+
     /// Checks a pattern of [paths](Self::files).
     ///
     /// # Errors

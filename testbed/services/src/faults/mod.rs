@@ -3,6 +3,7 @@
 //! To add one, implement [`ServiceFault`] in a file here, and give it a row in [`FAULTS`]. Scenarios, swarms, hunts,
 //! shrinking, `seedbed list faults` and the manual follow from the row.
 
+mod lost_reply;
 mod operator;
 
 use std::rc::Rc;
@@ -16,8 +17,10 @@ use timeline::Sentence;
 use crate::nodes::deployment::Deployment;
 
 /// Each fault's name and keys, and its implementation. Every row has the kind `operator` and the scope `Nodes`.
-static FAULTS: &[(KindInfo, &dyn ServiceFault)] =
-    &[(KINDS[Kind::Operator as usize], &operator::OperatorCommand)];
+static FAULTS: &[(KindInfo, &dyn ServiceFault)] = &[
+    (KINDS[Kind::Operator as usize], &operator::OperatorCommand),
+    (lost_reply::INFO, &lost_reply::LostReply),
+];
 
 /// Work that runs on a node's machine. A crash of the node ends it.
 type Task = LocalBoxFuture<'static, ()>;

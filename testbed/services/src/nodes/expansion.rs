@@ -161,6 +161,17 @@ impl Expander {
         self.nodes().zip(self.names.all()).map(names).collect()
     }
 
+    /// The machines to which ports of the loopback lead.
+    pub(super) fn local_ports(&self) -> BTreeMap<u16, Address> {
+        let mut ports = BTreeMap::new();
+        for node in self.nodes() {
+            if let Some((service, 1)) = self.commands.replica(node) {
+                ports.extend(service.local_ports.iter().map(|port| (*port, node.into())));
+            }
+        }
+        ports
+    }
+
     fn value(&self, name: &str) -> String {
         if let Some(variable) = self.commands.variables.get(name) {
             return variable.value.0.clone().unwrap_or_default();

@@ -88,6 +88,7 @@ impl GuestMachine {
         linux.mount(deployment.expander.project.clone());
         linux.name_machines(deployment.expander.host_names());
         linux.address_machines(deployment.expander.addresses.clone());
+        linux.forward_ports(deployment.expander.local_ports());
         for busy in &deployment.busy_loops {
             linux.yield_in(busy.clone());
         }

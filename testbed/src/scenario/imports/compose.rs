@@ -12,12 +12,12 @@ use toml::de::{DeArray, DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
 use super::images::{offer_variables, probe};
-use super::tree::{ensure_section, offer, placed, table};
 use super::withholding::Withholder;
 use super::{Importer, is_compose};
 use crate::scenario::decode::{Decode, OneOrMany, WithSpan};
 use crate::scenario::diagnostic::{SourceTexts, Span};
 use crate::scenario::services::refuse_name;
+use crate::scenario::tree::{ensure_section, offer, placed, table};
 use crate::units::format_duration;
 
 /// A label or an annotation with one of these names lists the kinds of faults that spare a service.
@@ -56,6 +56,7 @@ impl Importer<'_> {
         let saved = saved.into_iter().flat_map(|list| list.0).map(|name| name.value);
         let mut withholder = Withholder::new(&self.folder, &file.folder, saved.collect());
         let services = ensure_section(root, "service", &(file.start..file.start))?;
+        let builds_any = file.project.services.iter().any(|service| service.is_built);
         for service in &file.project.services {
             let name = &file.names[&service.name.value];
             let span = file.span(&service.name);
@@ -67,6 +68,9 @@ impl Importer<'_> {
             let given = services.remove(name.as_str()).unwrap_or_else(|| placed(Table::new(), &span));
             services.insert(Spanned::new(span.clone(), name.clone().into()), given);
             let keys = ensure_section(services, name, &span)?;
+            if builds_any && !service.is_built && !keys.contains_key("dependency") {
+                self.unbuilt_services.push(name.clone());
+            }
             file.add_process(service, keys, &mut withholder);
             file.add_machine(service, keys);
             file.add_lifecycle(service, keys, &mut withholder);

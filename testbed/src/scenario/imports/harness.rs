@@ -7,7 +7,7 @@ use toml::de::DeTable;
 
 use super::Importer;
 use super::images::Images;
-use super::tree::{ensure_section, offer, section, sections, text, volume_paths};
+use crate::scenario::tree::{ensure_section, offer, section, sections, text, volume_paths};
 
 /// An image with one of these was built for Antithesis.
 const MARKS: [&str; 2] = ["/opt/antithesis", "/usr/lib/libvoidstar.so"];

@@ -10,10 +10,10 @@ use run::spec::SignalName;
 use toml::de::{DeTable, DeValue};
 
 use super::Importer;
-use super::tree::{ensure_section, offer, placed, section, sections, table, text, volume_paths};
 use crate::images::{Archives, LoadError, cached};
 use crate::scenario::decode::{Decode, OneOrMany, TomlValue, WithSpan};
 use crate::scenario::diagnostic::Span;
+use crate::scenario::tree::{ensure_section, offer, placed, section, sections, table, text, volume_paths};
 use crate::units::format_duration;
 
 /// The default of `HEALTHCHECK` in the Dockerfile reference.

@@ -13,8 +13,6 @@ mod compose;
 mod harness;
 #[cfg(feature = "images")]
 mod images;
-#[cfg(feature = "images")]
-mod tree;
 pub(crate) mod variables;
 #[cfg(feature = "images")]
 mod withholding;
@@ -26,6 +24,8 @@ use toml::de::DeTable;
 use self::variables::Variables;
 use super::decode::{OneOrMany, TableFields, WithSpan, section};
 use super::diagnostic::{ProblemList, SourceTexts, Span};
+#[cfg(feature = "images")]
+use super::tree;
 
 /// The first line of a text that has all its imports, its row and its overrides.
 pub(super) const HEADER: &str = "# A resolved scenario of Seedbed.\n";
@@ -85,6 +85,7 @@ pub(super) struct Imported {
     pub(super) text: Option<String>,
     pub(super) warnings: Vec<(String, &'static str)>,
     pub(super) variables: Variables,
+    pub(super) unbuilt_services: Vec<String>,
 }
 
 /// The place of the first key that needs an import.
@@ -120,6 +121,7 @@ pub(super) fn resolve(
         folder: super::commands::folder_of(sources.file()),
         warnings: Vec::new(),
         variables: Variables::new(),
+        unbuilt_services: Vec::new(),
         problems,
     };
     importer.add_compose(root, sources);
@@ -127,7 +129,7 @@ pub(super) fn resolve(
         let images = importer.add_images(root);
         importer.add_harness(root, &images);
     }
-    let Importer { warnings, variables, .. } = importer;
+    let Importer { warnings, variables, unbuilt_services, .. } = importer;
     let mut text = HEADER.to_owned() + &tree::write(root);
     if !variables.is_empty() {
         let list = toml::Value::try_from(&variables).expect("the paths of variables come from text");
@@ -135,7 +137,7 @@ pub(super) fn resolve(
         tree::offer(&mut table, variables::KEY, list, &(0..0));
         text += &tree::write(&table);
     }
-    Imported { text: Some(text), warnings, variables }
+    Imported { text: Some(text), warnings, variables, unbuilt_services }
 }
 
 #[cfg(feature = "images")]
@@ -144,5 +146,6 @@ struct Importer<'a> {
     folder: std::path::PathBuf,
     warnings: Vec<(String, &'static str)>,
     variables: Variables,
+    unbuilt_services: Vec<String>,
     problems: &'a mut ProblemList,
 }

@@ -66,6 +66,12 @@ pub struct ServiceSpec {
     /// Whether the test runs the commands in its [`TEMPLATES`](Self::TEMPLATES).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_templates: bool,
+    /// Whether the user trusts it. Faults then only restart it, pause it or strike its network.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_dependency: bool,
+    /// The TCP ports of each machine's loopback that lead to its first replica.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub local_ports: Vec<u16>,
 }
 
 /// The faults that leave a node alone.
@@ -111,9 +117,18 @@ impl ServiceSpec {
 
     /// Whether a fault of this kind leaves its replicas alone.
     pub fn is_spared_from(&self, kind: Kind, details: &FaultDetails) -> bool {
-        let part = if kind.is_of_network() { SparedPart::Network } else { SparedPart::Machine };
+        use Kind::{Crash, Kill, Pause, RollingRestart, Stop, Upgrade};
+
         // An operator's command breaks nothing, so it runs on a spared service too.
-        !details.is_of_operator(kind) && (self.is_spared || self.spared_part == Some(part))
+        if details.is_of_operator(kind) {
+            return false;
+        }
+        let is_of_network =
+            kind.is_of_network() || details.own_kind.as_deref() == Some(FaultDetails::LOST_REPLY);
+        let part = if is_of_network { SparedPart::Network } else { SparedPart::Machine };
+        let is_outage =
+            is_of_network || matches!(kind, Crash | Kill | Pause | RollingRestart | Stop | Upgrade);
+        self.is_spared || self.spared_part == Some(part) || self.is_dependency && !is_outage
     }
 
     /// Whether it is ready only after its exit.

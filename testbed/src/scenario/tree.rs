@@ -1,5 +1,7 @@
 //! Reads, extends and writes the TOML tree of a scenario.
 
+#![cfg_attr(not(feature = "images"), expect(dead_code, reason = "only the imports need all of it"))]
+
 use std::path::Path;
 
 use run::report::lasting;
