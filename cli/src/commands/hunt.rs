@@ -104,6 +104,8 @@ struct HuntResults {
     bad_input: Option<BadTrial>,
     /// Why a run without faults has not passed. That ends the search.
     calm_failure: Option<String>,
+    /// The first message of each known finding, by its scenario and its name.
+    known_messages: BTreeMap<(String, String), String>,
     met_bug: bool,
     /// The usual claims that have become rare, each with its scenario.
     shifts: Vec<(String, Shift)>,
@@ -394,6 +396,10 @@ impl HuntResults {
         folder: &ReplayFolder,
     ) -> Result<(), Problem> {
         let violation = self.new_violation(hunt, trial);
+        if let (Verdict::Violation(finding), Some(name)) = (&trial.verdict, &trial.known_finding) {
+            let key = (hunt.scenario().name(), name.clone());
+            self.known_messages.entry(key).or_insert_with(|| one_line(&finding.message));
+        }
         if let (Ending::Violation(again), None) = (trial.ending(), &trial.known_finding)
             && let Some(earlier) = self.found.iter_mut().find(|it| it.is_of(hunt, &again))
         {

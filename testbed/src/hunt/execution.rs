@@ -19,6 +19,7 @@ use crate::planning::branch::{FiredScheduleEntry, strikes};
 use crate::registry::run_spec_within;
 use crate::report::{Ending, Verdict};
 use crate::scenario::KnownFinding;
+use crate::shrink::lacks_work;
 use crate::spec::ScheduleEntry;
 use crate::usual;
 
@@ -72,6 +73,14 @@ impl Hunt<'_> {
         }
         if let (TrialPlan::Strike(strike), Some(moment)) = (plan, &drawn.strike) {
             let has_struck = run.strikes().any(|fault| fault.name == moment.name);
+            let ending_of =
+                |spec: &RunSpec| Some(run_spec_within(spec, RunContext::default(), exceeded).ok()?.ending);
+            if moment.is_cut && run.ending.violation().is_some_and(|it| lacks_work(spec, it, ending_of)) {
+                run.ending = Ending::Undecided("the test needs a longer load".to_owned());
+                run.report.verdict = run.ending.clone().into();
+                // Its failed property says nothing either.
+                run.guests = None;
+            }
             trial.is_too_short = moment.is_cut && matches!(run.ending, Ending::Undecided(_));
             trial
                 .struck_points

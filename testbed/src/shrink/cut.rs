@@ -8,7 +8,8 @@ use contract::Time;
 use super::fault_reductions::as_struck;
 use super::search::ShrinkSearch;
 use crate::plan::Trigger;
-use crate::spec::RunSpec;
+use crate::report::{Ending, FindingKind, Violation};
+use crate::spec::{RunSpec, ScheduleEntry};
 
 /// The resolution of the search for the earliest end.
 const TIME_GRAIN: Duration = Duration::from_millis(20);
@@ -121,4 +122,20 @@ pub(super) fn ending(spec: &RunSpec, end: Time) -> RunSpec {
     spec.checks.liveness = None;
     spec.schedule.retain(|entry| entry.time().is_none_or(|time| time < end));
     spec
+}
+
+/// Whether a user's test may fail only because its load was cut short, as one does that demands some finished work.
+/// It then fails alike without faults, if the load ends where those began.
+pub(crate) fn lacks_work(
+    spec: &RunSpec,
+    violation: &Violation,
+    run: impl FnOnce(&RunSpec) -> Option<Ending>,
+) -> bool {
+    let Some(first_fault) = spec.schedule.iter().filter_map(ScheduleEntry::time).min() else { return false };
+    if violation.kind != FindingKind::Test {
+        return false;
+    }
+    let mut calm = ending(spec, first_fault.max(Time(1)));
+    calm.schedule.clear();
+    matches!(run(&calm), Some(Ending::Violation(other)) if other.signature == violation.signature)
 }

@@ -54,6 +54,7 @@ use summary::FailureSummary;
 pub use crate::batch::{InTurn, Shared, Workers};
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{Shrunk, shrink};
+pub(crate) use cut::lacks_work;
 pub(crate) use search::passes_without_its_bug;
 
 /// How much work shrinking may cost.

@@ -6,6 +6,7 @@ use contract::{Bugs, Seed};
 use run::{RunContext, RunSpec};
 use serde::{Deserialize, Serialize};
 
+use super::cut::lacks_work;
 use super::summary::FailureSummary;
 use super::weight::least;
 use super::{Effort, ShrunkRun, Size};
@@ -188,7 +189,7 @@ pub(crate) fn passes_without_its_bug(spec: &RunSpec, limits: &RunLimits<'_>) -> 
 
 fn attempt(
     spec: &RunSpec,
-    best: &FailureSummary,
+    best: &FailingRun,
     known: &[KnownFinding],
     bug_decides: bool,
     limits: &RunLimits<'_>,
@@ -198,10 +199,13 @@ fn attempt(
         return ShrinkAttempt { events: spec.events, better: None };
     };
     let events = run.report.world.events;
+    let ending_of = |spec: &RunSpec| Some(limits.run(spec, RunContext::default()).ok()?.ending);
+    let is_cut_too_short = || spec.until < best.spec.until && lacks_work(spec, &best.violation, ending_of);
     let is_better = |run: &FailureSummary| {
         run.fails_as(best)
             && run.weight < best.weight
             && (!bug_decides || passes_without_its_bug(spec, limits))
+            && !is_cut_too_short()
     };
     ShrinkAttempt {
         events,

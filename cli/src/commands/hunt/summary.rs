@@ -105,6 +105,8 @@ pub(super) fn show(
             let what = one_line(&format!("{}{of}: {}", finding.name, counted(runs, "run")));
             lines.push(format!("  {} {what}", term.paint(out, Style::Yellow, "known")));
             lines.push(wrapped("    ", &one_line(&finding.reason)));
+            let message = results.known_messages.get(&(hunt.scenario().name(), finding.name.clone()));
+            lines.extend(message.map(|message| wrapped("    the first: ", message)));
         }
         if findings == 0 && hunt.has_only_known_findings() {
             lines.push(wrapped("    ", &format!("inconclusive: {ONLY_KNOWN_FINDINGS}")));
