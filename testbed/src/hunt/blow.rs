@@ -111,15 +111,17 @@ pub(super) struct BlowPlanner {
     pub(super) swarm: SwarmSpec,
     pub(super) spec: RunSpec,
     exposure: Exposure,
+    /// The nodes that keep all their data in dependencies.
+    stateless: Vec<NodeId>,
 }
 
 impl BlowPlanner {
     /// Takes the swarm's faults out of a spec.
-    pub(super) fn new(swarm: &SwarmSpec, mut spec: RunSpec) -> Self {
+    pub(super) fn new(swarm: &SwarmSpec, mut spec: RunSpec, stateless: Vec<NodeId>) -> Self {
         spec.schedule.retain(|entry| {
             !entry.fault().is_some_and(|it| is_of_swarm(it) && it.action.kind != Kind::Chance)
         });
-        Self { swarm: swarm.clone(), exposure: Exposure::of(&spec), spec }
+        Self { swarm: swarm.clone(), exposure: Exposure::of(&spec), spec, stateless }
     }
 
     /// The blows that the scenario allows, the likeliest first.
@@ -173,8 +175,9 @@ impl BlowPlanner {
         }
     }
 
+    /// Whether another node could take over its data.
     pub(super) fn has_peers(&self, node: NodeId) -> bool {
-        self.peers(node).len() > 1
+        self.peers(node).len() > 1 && !self.stateless.contains(&node)
     }
 
     pub(super) fn peers(&self, node: NodeId) -> Vec<NodeId> {
@@ -264,7 +267,7 @@ impl BlowPlanner {
     /// Keeps a mild fault in force on all nodes, if the swarm allows one. Messages may be late by up to `delay`.
     ///
     /// Nodes then lag behind each other and repeat their requests, so a strike meets more states.
-    pub(super) fn add_background(&mut self, delay: Duration, rng: &mut ChaCha8Rng) -> bool {
+    pub(super) fn add_background(&mut self, from: Time, delay: Duration, rng: &mut ChaCha8Rng) -> bool {
         let mut kinds = BACKGROUNDS.to_vec();
         kinds.retain(|kind| !self.targets(*kind).is_empty());
         let Some(&kind) = kinds.choose(rng) else { return false };
@@ -274,7 +277,7 @@ impl BlowPlanner {
             action.measures.insert(Measure::By, Draw::Fixed(spread(delay / 8, delay, rng).as_secs_f64()));
         }
         let action = action.drawn(rng);
-        let mut at = Time::ZERO;
+        let mut at = from;
         while at < self.spec.quiet_from && !length(&action).is_zero() {
             self.add_fault(action.clone(), at, None);
             at = at + length(&action);
@@ -292,7 +295,17 @@ impl BlowPlanner {
     pub(super) fn probe(&self, node: NodeId, stop: Kind, rng: &mut ChaCha8Rng) -> Option<Action> {
         let allows_all = self.has_defaults() || self.swarm.several.max().0 > 0.0;
         let target = if allows_all { Target::Rest } else { Target::Node(node) };
-        Some(self.action(self.stop_of(node, stop)?, target, Duration::ZERO, rng).drawn(rng))
+        let mut action = self.action(self.stop_of(node, stop)?, target, Duration::ZERO, rng);
+        // A node without data has no damage to show, and a restart would end its hangs.
+        if !self.stateless.is_empty() {
+            let mut nodes = if allows_all { self.targets(action.kind) } else { vec![node] };
+            nodes.retain(|node| !self.stateless.contains(node));
+            if nodes.is_empty() {
+                return None;
+            }
+            action.aim = Targets::Nodes(nodes.into_iter().map(Target::Node).collect());
+        }
+        Some(action.drawn(rng))
     }
 
     /// A fault with the allowed length that is nearest to `lasts`.

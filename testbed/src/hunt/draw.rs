@@ -4,6 +4,7 @@ use contract::{NodeId, Seed, Time};
 use rand::Rng;
 use run::RunSpec;
 use run::coverage::Interest;
+use run::spec::ServiceSpec;
 use sim::rng::Purpose;
 
 use super::Hunt;
@@ -41,19 +42,31 @@ impl From<RunSpec> for TrialRun {
 }
 
 impl TrialRun {
-    pub(super) fn interest(&self) -> Interest {
+    pub(super) fn interest(&self, from: Time) -> Interest {
         let RunSpec { quiet_from, .. } = self.spec;
         match (self.spec.branches().next_back(), &self.strike) {
             (Some(branch), _) => Interest { within: branch.at..quiet_from, enough: quiet_from + HEALING },
             (None, Some(strike)) => Interest { within: Time(strike.at.0 + 1)..quiet_from, enough: Time::FAR },
-            (None, None) => Interest { within: Time::ZERO..quiet_from, enough: Time::FAR },
+            (None, None) => Interest { within: from..quiet_from, enough: Time::FAR },
         }
     }
 }
 
 impl Hunt<'_> {
     pub(super) fn planner(&self, swarm: &SwarmSpec, seed: Seed) -> Result<BlowPlanner, ScenarioError> {
-        Ok(BlowPlanner::new(swarm, self.scenario.spec(seed, self.bug)?))
+        Ok(BlowPlanner::new(swarm, self.scenario.spec(seed, self.bug)?, self.stateless_nodes()))
+    }
+
+    /// The nodes of an application that have written no file so far. Only a scenario with a dependency has any.
+    fn stateless_nodes(&self) -> Vec<NodeId> {
+        let Some(commands) = self.scenario.commands() else { return Vec::new() };
+        if !commands.services.iter().any(|service| service.is_dependency) {
+            return Vec::new();
+        }
+        let is_stateless =
+            |service: &&ServiceSpec| !service.is_dependency && !self.sites.has_files_of(&service.name);
+        let stateless = commands.services.iter().filter(is_stateless);
+        stateless.flat_map(|service| commands.nodes_of(&service.name)).flatten().collect()
     }
 
     pub(super) fn draw(&self, number: u64) -> Result<TrialRun, ScenarioError> {
@@ -81,7 +94,7 @@ impl Hunt<'_> {
             TrialPlan::Survey => self.planner(swarm(), short_seed(swarm(), seed, rng))?.spec.into(),
             TrialPlan::Tour(itinerary) => {
                 let planner = self.planner(swarm(), short_seed(swarm(), seed, rng))?;
-                let tour = Tour::new(planner, itinerary.clone(), rng.clone());
+                let tour = Tour::new(planner, itinerary.clone(), self.head_start, rng.clone());
                 let spec = tour.spec().clone();
                 TrialRun { tour: Some(tour), ..spec.into() }
             }
@@ -92,6 +105,10 @@ impl Hunt<'_> {
                 return Ok(TrialRun { strike: Some(moment), ..spec.into() });
             }
         };
+        run.spec.schedule.retain(|entry| {
+            let is_early = entry.time().is_some_and(|at| at < self.head_start);
+            !(is_early && entry.fault().is_some_and(|it| is_of_swarm(it) && it.action.kind != Kind::Chance))
+        });
         run.spec.schedule.retain(|entry| {
             let stall = entry.fault().filter(|it| it.action.kind == Kind::ThreadStall && is_of_swarm(it));
             let may_stall =
@@ -119,11 +136,15 @@ impl Hunt<'_> {
         // The final check may count on the end of a command that has always ended by itself.
         let test = self.scenario.commands().and_then(|commands| commands.test.as_ref());
         let awaits_test = test.is_some_and(|test| !test.run.is_empty() && !test.repeats);
-        let mut facts = self.basis.facts();
-        let is_endless =
-            facts.any(|(fact, runs)| matches!(fact, BasisFact::Stopped(_)) && runs == self.basis.runs());
         let is_slow = self.short_trials > SHORT_TRIALS_MAX && u64::from(self.short_trials) * 4 > self.trials;
-        (is_endless || !awaits_test) && !is_slow
+        (self.is_load_endless() || !awaits_test) && !is_slow
+    }
+
+    /// Whether the test's load was still going at the end of each passing run.
+    pub(super) fn is_load_endless(&self) -> bool {
+        self.basis
+            .facts()
+            .any(|(fact, runs)| matches!(fact, BasisFact::Stopped(_)) && runs == self.basis.runs())
     }
 }
 

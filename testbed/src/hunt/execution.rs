@@ -45,7 +45,7 @@ impl Hunt<'_> {
         exceeded: &mut Ask<'_>,
     ) -> Result<(), Unfinished> {
         let spec = &drawn.spec;
-        let coverage = Coverage::new(drawn.interest());
+        let coverage = Coverage::new(drawn.interest(self.head_start));
         let log = Rc::new(RefCell::default());
         if let Some(tour) = drawn.tour.clone() {
             let log = log.clone();

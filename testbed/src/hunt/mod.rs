@@ -39,7 +39,7 @@ mod trial;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use contract::{Bug, NodeId, Seed};
+use contract::{Bug, NodeId, Seed, Time};
 use run::RunSpec;
 pub use run::coverage::Point;
 use run::limit::Ask;
@@ -76,6 +76,8 @@ pub struct Hunt<'a> {
     /// The trials of the current round.
     plans: Vec<TrialPlan>,
     stage: HuntStage,
+    /// The swarm's faults wait until this time.
+    head_start: Time,
     /// The trials of earlier failures, until their round begins.
     earlier_plans: Vec<TrialPlan>,
     usual: UsualTally,
@@ -105,6 +107,7 @@ impl<'a> Hunt<'a> {
             budget: TrialBudget::default(),
             plans: Vec::new(),
             stage: HuntStage::Search,
+            head_start: Time::ZERO,
             earlier_plans: Vec::new(),
             usual: UsualTally::default(),
             properties: Properties::default(),

@@ -1,12 +1,14 @@
 //! The rounds with which a hunt may begin: a run without faults, and then the runs of earlier failures.
 
-use contract::Seed;
+use contract::{Seed, Time};
 
 use super::Hunt;
 use super::round::TrialPlan;
 use crate::refresh::similar_specs;
 use crate::replay::SavedRun;
 use crate::scenario::ScenarioError;
+
+const HEAD_START_MAX: Time = Time(2_000_000_000);
 
 /// The purpose of a hunt's round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -41,6 +43,15 @@ impl Hunt<'_> {
         let specs = own.flat_map(|saved| similar_specs(saved, self.scenario, self.bug));
         self.earlier_plans = specs.map(|spec| TrialPlan::Given(Box::new(spec))).collect();
         Ok(())
+    }
+
+    /// Lets an endless load connect before the first fault. Few scripts expect an error then, and no server is to blame.
+    pub(super) fn choose_head_start(&mut self) {
+        if let [TrialPlan::Given(calm)] = &self.plans[..]
+            && self.is_load_endless()
+        {
+            self.head_start = Time(calm.quiet_from.0 / 8).min(HEAD_START_MAX);
+        }
     }
 
     /// The purpose of the current round.

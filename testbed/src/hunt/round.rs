@@ -53,6 +53,9 @@ impl TrialPlan {
 
 impl Hunt<'_> {
     pub(super) fn plan_round(&mut self) {
+        if self.stage == HuntStage::Calm {
+            self.choose_head_start();
+        }
         if !self.earlier_plans.is_empty() {
             self.stage = HuntStage::Earlier;
             self.plans = std::mem::take(&mut self.earlier_plans);

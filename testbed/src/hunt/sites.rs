@@ -100,6 +100,11 @@ impl SiteBook {
         self.sites.iter().map(|site| (&site.point, site.is_struck))
     }
 
+    /// Whether a service has made a call on its disk.
+    pub(super) fn has_files_of(&self, service: &str) -> bool {
+        self.points().any(|(point, _)| point.service == service && matches!(point.step, NodeStep::File(..)))
+    }
+
     /// Takes the strikes of one trial.
     pub(super) fn note_struck(&mut self, strikes: &[(Point, Blow)]) {
         self.aims.note_struck(strikes);

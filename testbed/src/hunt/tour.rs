@@ -146,14 +146,21 @@ pub(super) struct Tour {
 }
 
 impl Tour {
-    pub(super) fn new(mut planner: BlowPlanner, itinerary: Itinerary, mut rng: ChaCha8Rng) -> Self {
+    /// No fault begins before `from`.
+    pub(super) fn new(
+        mut planner: BlowPlanner,
+        itinerary: Itinerary,
+        from: Time,
+        mut rng: ChaCha8Rng,
+    ) -> Self {
         let whole = planner.spec.quiet_from.since(Time::ZERO);
         let pace = match itinerary.failover {
             Some(failover) if rng.random_bool(FITTED_PACES) => failover.min(whole / PACES.1),
             _ => spread(whole / PACES.0, whole / PACES.1, &mut rng),
         };
         let pace = pace.max(Duration::from_nanos(1));
-        let rests_until = if rng.random_bool(COLD_STARTS) { Time::ZERO } else { planner.cold_until() };
+        let rests_until =
+            if rng.random_bool(COLD_STARTS) { Time::ZERO } else { planner.cold_until() }.max(from);
         let mut style = if rng.random() { CAREFUL } else { VOLLEY };
         let is_alone = planner.spec.world.nodes == 1;
         let is_stirred = itinerary.needs_faults || !is_alone && rng.random_bool(STIRRED);
@@ -165,7 +172,7 @@ impl Tour {
         let has_long_outages = rng.random_bool(LONG_OUTAGES);
         let mut ends = Vec::new();
         let has_room = !is_alone && planner.swarm.at_once.max() > 1;
-        if has_room && rng.random_bool(BACKGROUNDS) && planner.add_background(pace, &mut rng) {
+        if has_room && rng.random_bool(BACKGROUNDS) && planner.add_background(from, pace, &mut rng) {
             ends.push(Time::FAR);
         }
         Self {
