@@ -164,6 +164,22 @@ fn finding_survives_a_signal_during_its_second_run() {
 }
 
 #[test]
+fn test_keeps_its_finding() {
+    let dir = TestDir::new("interrupt-test");
+    restore_default_interrupt();
+    let job = Job::start(
+        &dir,
+        "test kv/one-partition --bug read-without-quorum --seed 0 --for 1h --max-failures 99",
+    );
+    let is_replay = |entry: fs::DirEntry| entry.path().extension().is_some_and(|it| it == "json");
+    eventually("a replay is saved", || {
+        fs::read_dir(dir.0.join("runs")).ok()?.flatten().any(is_replay).then_some(())
+    });
+    has(&job.ctrl_c().exits(75).out, &["finding linearizable", "repeat: "]);
+    has(&dir.read("runs/junit.xml"), &["<failure"]);
+}
+
+#[test]
 fn shard_with_a_cancelled_run_stays_missing() {
     let Some(dir) = with_guest("shard", SLEEPER) else { return };
     dir.line("sweep plan endless.toml --seeds 0..1 --out r").exits(0);

@@ -209,6 +209,12 @@ pub(super) fn search(
         jobs: args.jobs,
         limits: Some(limits),
     };
+    if test.is_some() && !results.found.is_empty() && !interrupt::is_requested() {
+        term.write(
+            OutputStream::Stderr,
+            &format!("shrinking {}\n", counted(results.found.len() as u64, "failure")),
+        );
+    }
     let triage = search.triage(results.leads(scenarios), term);
     let end = (*ended.as_ref().unwrap_or(&End::Refused), took);
     let exit = summary::show(args, &hunts, (&results, &triage), end, test, term);

@@ -42,6 +42,23 @@ networks: {net: }"#;
 }
 
 #[test]
+fn test_trusts_the_services_that_are_not_built() {
+    let Some(dir) = dir("trust") else { return };
+    TestImage::new().save(&dir, "box", json!({}));
+    let services = "
+  api: {image: box, build: ., volumes: [TOOLS], command: sleep 99}
+  db: {image: box, volumes: [TOOLS], command: sleep 99}
+  cache: {image: box, volumes: [TOOLS], command: sleep 99}";
+    write(&dir, services, "");
+    let test = "test compose.yaml --images box.tar --runs 2 --set budget.time=1s";
+    has(&dir.line(test).out, &["the dependencies: db, cache checked"]);
+    has(
+        &dir.line(&format!("{test} --set service.cache.dependency=false")).out,
+        &["the dependencies: db checked"],
+    );
+}
+
+#[test]
 fn mistakes_are_refused_at_their_line_with_a_remedy() {
     let Some(dir) = dir("mistakes") else { return };
     TestImage::new().save_for("arm64", &dir, "arm", json!({}));

@@ -5,7 +5,7 @@ use crate::binaries::{dir, has};
 use crate::command::TestDir;
 use crate::tools;
 
-/// Counts each request, and replies with the count. With `once`, it counts each name once.
+/// Counts each request, and replies with the number of repeated counts. With `once`, it counts each name once.
 const COUNTER: &str = "import os, socket, sys
 listener = socket.create_server(('0.0.0.0', 80))
 while True:
@@ -14,7 +14,8 @@ while True:
             name = connection.recv(99).decode()
             if name.startswith('add'):
                 open(name if sys.argv[1] == 'once' else f'{name}-{len(os.listdir())}', 'w').close()
-            connection.sendall(b'%d' % len(os.listdir()))
+            names = [file.split('-')[0] for file in os.listdir()]
+            connection.sendall(b'%d' % (len(names) - len(set(names))))
         except OSError: pass
 ";
 
@@ -32,7 +33,7 @@ if sys.argv[1] == 'add':
         time.sleep(0.2)
         ask(f'add{number}')
 else:
-    assert ask('get') <= 5, 'counted twice'
+    assert ask('get') == 0, 'counted twice'
 ";
 
 fn counter_keys(mode: &str) -> String {
@@ -65,25 +66,41 @@ fn lost_reply_follows_its_request_and_strikes_a_client_of_localhost() {
 #[test]
 fn test_finds_a_bug_without_a_swarm_and_tries_it_first_in_the_next_call() {
     let Some(dir) = counter("test", "each") else { return };
-    let first = dir.line("test --seed 1 --runs 40 --max-failures 1").exits(1);
+    let first = dir.line("test s.toml --seed 1 --runs 40 --max-failures 1").exits(1);
     has(&first.err, &["running once without faults", "searching for 40 runs"]);
     has(&first.out, &["counted twice", "the dependencies: db", "repeat: "]);
     has(&dir.read("runs/junit.xml"), &["<failure", "counted twice"]);
     has(&dir.read("runs/report.html"), &["<html"]);
 
-    let second = dir.line("test --seed 2 --runs 2").exits(1);
+    let second = dir.line("test s.toml --seed 2 --runs 2").exits(1);
     has(&second.err, &["trying the saved failures"]);
     has(&second.out, &["in run 2, continuing"]);
 
     write(&dir, &counter_keys("once"));
-    has(&dir.line("test --seed 2 --runs 14").exits(0).out, &["1 gone"]);
+    has(&dir.line("test s.toml --seed 2 --runs 14").exits(0).out, &["1 gone"]);
     assert!(!dir.read("runs/junit.xml").contains("<failure"));
+}
+
+#[test]
+fn test_lets_an_endless_load_connect_before_the_first_fault() {
+    let Some(dir) = counter("head-start", "once") else { return };
+    let load = "import socket, time
+for _ in range(50):
+    with socket.create_connection(('db', 80), 0.02) as connection:
+        connection.sendall(b'get')
+        assert connection.recv(9)
+time.sleep(99)";
+    dir.write("load.py", load);
+    write(&dir, &(counter_keys("once").replace("client.py add", "load.py") + "swarm = {}"));
+    let search = "s.toml --seed 0 --runs 12 --set budget.time=8s";
+    has(&dir.line(&format!("hunt {search}")).exits(1).out, &["test/run"]);
+    assert_eq!(dir.line(&format!("test {search} --json")).json()["findings"], serde_json::json!([]));
 }
 
 #[test]
 fn test_stops_if_the_run_without_faults_fails() {
     let Some(dir) = scenario("test-calm", &format!("test.finally = 'false'\n{IDLE}")) else { return };
-    let result = dir.line("test --json").exits(1);
+    let result = dir.line("test s.toml --json").exits(1);
     assert_eq!(result.json()["runs"], 1);
     has(&result.err, &["nothing was searched"]);
 }
@@ -91,9 +108,9 @@ fn test_stops_if_the_run_without_faults_fails() {
 #[test]
 fn test_repeats_a_call_by_its_seed_and_its_runs() {
     let dir = TestDir::new("test-repeat");
-    let first = dir.line("test quickstart --set budget.time=1s --runs 6 --json").exits(0).json();
+    let first = dir.line("test small.toml --runs 6 --json").exits(0).json();
     let digest = |seed| {
-        let line = format!("test quickstart --set budget.time=1s --runs 6 --json --seed {seed}");
+        let line = format!("test small.toml --runs 6 --json --seed {seed}");
         dir.line(&line).exits(0).json()["digest"].clone()
     };
     let seed = first["seed"].as_u64().expect("the seed should be a number");

@@ -1,7 +1,9 @@
 //! A hunt strikes the points of Linux programs, and a swarm fits its faults to them.
 
+use contract::NodeId;
 use serde_json::Value;
 use testbed::hunt::Hunt;
+use testbed::plan::Target;
 use testbed::scenario::Scenario;
 use testbed::{RunContext, Seed};
 
@@ -212,4 +214,35 @@ fn search_warns_if_most_operations_fail() {
         has(&out, &["answered", "% of"]);
         assert_eq!(out.contains("most operations did not succeed"), is_thin, "{out}");
     }
+}
+
+#[test]
+fn hunt_does_not_blame_a_fault_for_the_load_that_it_has_cut_short() {
+    let Some(dir) = swapper("work", "right", RARE_KILLS) else { return };
+    let test = "budget.time = '4s'
+test.run = \"sh -c 'while echo >>done; do sleep 0.5; done'\"
+test.finally = \"sh -c 'test $(wc -l <done) -ge 7'\"";
+    let keys = dir.read("s.toml").replace("budget.time = '2s'", "").replace("test.run = 'sleep 2'", test);
+    dir.write("s.toml", keys);
+    dir.line("hunt s.toml --runs 24").exits(0);
+}
+
+#[test]
+fn probes_leave_a_server_without_data_running() {
+    let Some(dir) = swapper("stateless", "right", "{}") else { return };
+    let keys = "\nservice.a.dependency = true\nservice.b.command = 'sleep 99'";
+    dir.write("s.toml", dir.read("s.toml") + keys);
+    let scenario = Scenario::load(&dir.0.join("s.toml"), &[]).expect("the scenario should load");
+    let mut stops = 0;
+    for seed in 0..3 {
+        let hunt = Hunt::new(&scenario, None, Seed(seed));
+        for number in hunt.round() {
+            let spec = hunt.spec(number).expect("the trial should have a spec");
+            for fault in spec.faults().filter(|fault| fault.name.starts_with("swarm-crash#aimed")) {
+                assert_eq!(fault.action.aim.targets(), [Target::Node(NodeId(1))]);
+                stops += 1;
+            }
+        }
+    }
+    assert!(stops > 4, "the tours have only {stops} power losses");
 }
