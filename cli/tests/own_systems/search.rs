@@ -228,9 +228,16 @@ test.finally = \"sh -c 'test $(wc -l <done) -ge 7'\"";
 }
 
 #[test]
+fn calls_of_a_dependency_on_its_disk_are_no_points() {
+    let Some(dir) = swapper("trusted", "wrong", RARE_KILLS) else { return };
+    let hunt = dir.line("hunt s.toml --runs 18 --set service.a.dependency=true --json").exits(0);
+    assert_eq!(hunt.json()["points"], Value::Array(Vec::new()));
+}
+
+#[test]
 fn probes_leave_a_server_without_data_running() {
     let Some(dir) = swapper("stateless", "right", "{}") else { return };
-    let keys = "\nservice.a.dependency = true\nservice.b.command = 'sleep 99'";
+    let keys = "\nservice.db = { command = 'sleep 99', dependency = true }\nservice.b.command = 'sleep 99'";
     dir.write("s.toml", dir.read("s.toml") + keys);
     let scenario = Scenario::load(&dir.0.join("s.toml"), &[]).expect("the scenario should load");
     let mut stops = 0;
@@ -239,7 +246,9 @@ fn probes_leave_a_server_without_data_running() {
         for number in hunt.round() {
             let spec = hunt.spec(number).expect("the trial should have a spec");
             for fault in spec.faults().filter(|fault| fault.name.starts_with("swarm-crash#aimed")) {
-                assert_eq!(fault.action.aim.targets(), [Target::Node(NodeId(1))]);
+                assert!(
+                    fault.action.aim.targets().iter().all(|it| matches!(it, Target::Node(NodeId(1 | 2))))
+                );
                 stops += 1;
             }
         }

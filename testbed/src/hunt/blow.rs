@@ -131,6 +131,10 @@ impl BlowPlanner {
 
     /// The same blows, with their [promises](Blow::of).
     pub(super) fn promises(&self, point: &Point, occurrence: &Occurrence) -> Vec<(Blow, f64)> {
+        // The clients of a dependency see only its messages, and its own recovery is not under test.
+        if !matches!(point.step, NodeStep::Message(..)) && self.is_dependency(occurrence.node) {
+            return Vec::new();
+        }
         let is_allowed = |(blow, _): &(Blow, f64)| {
             let targets = self.targets(blow.kind());
             let receiver = if *blow == Blow::LostMessage { occurrence.receiver } else { None };
@@ -173,6 +177,11 @@ impl BlowPlanner {
             Some(own) if kind == Kind::Operator => own.name.clone(),
             _ => swarm_name(kind),
         }
+    }
+
+    fn is_dependency(&self, node: NodeId) -> bool {
+        let replica = self.spec.system.commands.as_ref().and_then(|commands| commands.replica(node));
+        replica.is_some_and(|(service, _)| service.is_dependency)
     }
 
     /// Whether another node could take over its data.
