@@ -28,6 +28,9 @@ pub(super) fn overview(
         _ if failures > 0 => {
             (Tone::Bad, format!("{} of {} failed", count(failures), counted(results.runs, "run")))
         }
+        Exit::Violation if results.shifts.is_empty() => {
+            (Tone::Bad, "An earlier finding continues".to_owned())
+        }
         Exit::Violation => (Tone::Bad, "An unusual measure".to_owned()),
         _ => (Tone::Open, "Inconclusive".to_owned()),
     };
