@@ -327,6 +327,11 @@ impl<M> World<M> {
         self.kernel().state.borrow_mut().disks[node.slot()].reads_directly = true;
     }
 
+    /// Gives a node's disk a battery. A later [crash](World::crash) then loses none of its data.
+    pub fn add_battery(&self, node: NodeId) {
+        self.kernel().state.borrow_mut().disks[node.slot()].has_battery = true;
+    }
+
     /// Kills a node's process, dropping its tasks and timers. The machine stays up: the page cache survives and disk
     /// requests complete. Does nothing if the node is down.
     pub fn kill(&self, node: NodeId) {

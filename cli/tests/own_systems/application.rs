@@ -139,6 +139,19 @@ test = { run = 'sleep 1', finally = 'true' }";
 }
 
 #[test]
+fn dependency_loses_no_data_in_a_power_loss() {
+    let keys = "service.db = { command = 'sh {here}/db.sh', ready.output = 'up', dependency = true }
+test = { run = 'sleep 1', finally = 'true' }
+fault = [{ kind = 'crash', target = 'db', at = '200ms', restart-after = '100ms' }]";
+    let Some(dir) = scenario("battery", keys) else { return };
+    let script = "if [ -e mark ]; then seq 9999 | cmp - d/f || exit 1; else touch mark; sync; mkdir d; seq 9999 >d/f; fi
+echo up; exec sleep 99";
+    dir.write("db.sh", script);
+    assert!(!dir.line("sweep s.toml --seeds 0..4").exits(0).out.contains("known"));
+    dir.line("sweep s.toml --seeds 0..4 --set service.db.dependency=false").exits(1);
+}
+
+#[test]
 fn ready_dependency_gives_its_variable_and_its_port() {
     let Some(dir) = dir("use-redis", &["redis-server", "redis-cli"]) else { return };
     let keys = "service.cache.use = 'redis'

@@ -77,6 +77,8 @@ pub(crate) struct Disk {
     pub(crate) cache_hits: u64,
     /// Reads bypass the page cache.
     pub(crate) reads_directly: bool,
+    /// A power loss first makes everything durable.
+    pub(crate) has_battery: bool,
     pub(crate) faults: DiskFaults,
     /// Requests that were done while the device was stalled.
     pub(crate) stalled: Vec<SlabTicket>,
@@ -109,6 +111,7 @@ impl Disk {
             cache: None,
             cache_hits: 0,
             reads_directly: false,
+            has_battery: false,
             faults: DiskFaults::new(keys.key(Purpose::TROUBLE, node)),
             stalled: Vec::new(),
             lost_file: None,
@@ -350,9 +353,21 @@ impl Disk {
         }
         self.stalled.clear();
         self.stop_timers();
+        if self.has_battery {
+            self.flush_all();
+        }
         let draws = PowerLossRng { key: self.power_loss_key, slot: self.crashes << 40 };
         let semantics = self.semantics();
         draws.power_loss(&mut self.tree, semantics, on_effect)
+    }
+
+    fn flush_all(&mut self) {
+        self.tree.sync_ends(self.tree.position());
+        for file in self.tree.files() {
+            let mut file = file.borrow_mut();
+            let coverage = file.cover(flush::ALL_PAGES);
+            file.make_durable(&coverage);
+        }
     }
 }
 

@@ -31,7 +31,7 @@ section! {
         "command" command: Option<WithSpan<OneOrMany>>,
         /// A ready dependency, which gives the keys that are left out. One of `mariadb`, `postgres` or `redis`.
         "use" ready_dependency: Option<WithSpan<ValidatedName<ReadyDependencies>>>,
-        /// Whether you trust it, and test only what relies on it. Its disk, its clock and its threads then get no faults.
+        /// Whether you trust it, and test only what relies on it. Its disk then loses nothing, and its threads are not stalled.
         "dependency" is_dependency: bool = "false",
         /// TCP ports of `localhost` that lead to its first replica, on each machine that does not listen there itself.
         "local-ports" local_ports: Vec<WithSpan<u16>> = "[]",

@@ -111,6 +111,9 @@ impl Deployment {
         keeps_output: bool,
     ) -> Self {
         let commands = spec.system.commands.as_deref().expect("a deployment needs a spec with commands");
+        for service in commands.services.iter().filter(|service| service.is_dependency) {
+            commands.nodes_of(&service.name).into_iter().flatten().for_each(|node| world.add_battery(node));
+        }
         let control = Rc::new(RunControl::new(world, commands.node_names(), recorder.clone()));
         let expander = Rc::new(Expander::new(spec, commands));
         let lifecycle = Rc::new(Lifecycle::new(&control, &expander, spec.has_start_up()));
