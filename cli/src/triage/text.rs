@@ -72,7 +72,7 @@ impl FindingsText<'_> {
         let label = term.paint(out, Style::Red, "finding");
         let mut lines = format!("  {label} {}{status}\n", self.heading(&finding.lead));
         for variant in &finding.variants {
-            lines += &format!("    with other names: {}\n", self.heading(variant));
+            lines += &format!("    in other words: {}\n", self.heading(variant));
         }
         for other in &finding.others {
             lines += &format!("    with the same cause: {}\n", self.heading(other));

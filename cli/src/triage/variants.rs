@@ -29,8 +29,11 @@ fn is_variant(one: &Lead<'_>, other: &Lead<'_>) -> bool {
 }
 
 impl Variants<'_> {
-    /// Whether a signature is the lead's, apart from the words that are known to be names.
+    /// Whether a signature is one of these, or the lead's apart from the words that are known to be names.
     pub(super) fn covers(&self, signature: &str) -> bool {
+        if self.others.iter().any(|other| other.signature == signature) {
+            return true;
+        }
         let own = &self.lead.signature;
         let names = self.others.iter().filter_map(|other| differences(own, &other.signature));
         let names = Vec::from_iter(names.flatten());

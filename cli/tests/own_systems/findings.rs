@@ -178,9 +178,32 @@ fn errors_with_one_stack_and_other_names_are_one_finding() {
     };
     let first = sweep("ann bob index");
     assert_eq!(first.matches("\n  finding ").count(), 2, "{first}");
-    assert_eq!(first.matches("with other names").count(), 1, "{first}");
+    assert_eq!(first.matches("in other words").count(), 1, "{first}");
     has(&sweep("eve kim index"), &["0 new, 2 continuing, 0 gone"]);
     has(&sweep(""), &["0 new, 0 continuing, 2 gone"]);
+}
+
+/// Two places make the same call, which fails with one of two errors.
+const CALLS: &str = "import random
+def send(): raise random.choice([TimeoutError('no reply came'), ConnectionError('the peer has reset the link')])
+def query(): send()
+def poll(): query()
+def pay(): query()
+random.choice([poll, pay])()
+";
+
+#[test]
+fn errors_of_one_call_are_one_finding() {
+    let Some(dir) = scenario("one-call", "test.run = '/usr/bin/python3 -S calls.py'") else { return };
+    let findings = |program: &str| {
+        dir.write("calls.py", program);
+        dir.line("sweep s.toml --seeds 0..8").exits(1).out.matches("\n  finding ").count()
+    };
+    assert_eq!(findings(&CALLS.replace("[poll, pay]", "[poll]")), 1);
+    let own_errors = CALLS.replace("random.choice([Time", "([Time").replace("link')])", "link')])[index]");
+    let own_errors =
+        own_errors.replace("random.choice([poll, pay])", "index = random.randrange(2)\n[poll, pay][index]");
+    assert_eq!(findings(&own_errors), 2);
 }
 
 /// The server dies of the user that it is sent, or of one of two files.
@@ -202,5 +225,5 @@ test.run = '/usr/bin/python3 u.py test'";
     dir.write("u.py", USERS);
     let out = dir.line("sweep s.toml --seeds 0..24 --max-failures 4").exits(1).out;
     assert_eq!(out.matches("\n  finding ").count(), 3, "{out}");
-    has(&out, &["with other names", "seeds 0..24 are done"]);
+    has(&out, &["in other words", "seeds 0..24 are done"]);
 }

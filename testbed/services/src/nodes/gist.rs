@@ -80,6 +80,16 @@ fn severity_of_label(label: &str) -> Option<Severity> {
     })
 }
 
+/// The numbers are the levels of pino and Bunyan (pino's `lib/constants.js`).
+fn severity_of_field(level: &Value) -> Option<Severity> {
+    match level.as_u64() {
+        Some(10 | 20 | 30 | 40) => Some(Severity::Remark),
+        Some(50) => Some(Severity::Error),
+        Some(60) => Some(Severity::Fatal),
+        _ => severity_of_label(level.as_str()?),
+    }
+}
+
 /// Capitals or punctuation tell a label from a word of the message, as in `WARN`, `[warn]` or `level=warn`.
 fn label(word: &str) -> Option<&str> {
     let word = word.strip_prefix("level=").map_or_else(
@@ -95,9 +105,7 @@ fn json_fields(line: &str) -> Option<Map<String, Value>> {
 
 pub(super) fn severity(line: &str) -> Severity {
     let labelled = match json_fields(line) {
-        Some(fields) => {
-            ["level", "severity"].iter().find_map(|key| severity_of_label(fields.get(*key)?.as_str()?))
-        }
+        Some(fields) => ["level", "severity"].iter().find_map(|key| severity_of_field(fields.get(*key)?)),
         None => {
             line.split_whitespace().take(LABEL_WORDS_MAX).find_map(|word| severity_of_label(label(word)?))
         }
@@ -239,6 +247,7 @@ mod tests {
             ("7:C 05 Jan 2027 12:00:00.123 # WARNING a background save may fail", Severity::Remark),
             ("2027-01-05 12:00:00 UTC [9] LOG:  aborting startup due to a failure", Severity::Remark),
             (r#"{"level":"warn","msg":"failed to reach the peer"}"#, Severity::Remark),
+            (r#"{"level":20,"msg":"failed to poll"}"#, Severity::Remark),
             ("cannot open the log file", Severity::Error),
             ("time=1 level=fatal msg=bye", Severity::Fatal),
             ("    2027-01-05T12:00:00Z [ERROR] agent: no start", Severity::Error),

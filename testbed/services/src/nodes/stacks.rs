@@ -126,12 +126,12 @@ fn of_frames(lines: &[&str], first: usize) -> Option<Stack> {
         None => before.first().map(|index| (*index, lines[*index].trim_start()))?,
     };
     let end = (first..lines.len()).find(|index| !is_frame(lines[*index])).unwrap_or(lines.len());
-    let mut own =
-        lines[first..end].iter().filter(|line| !line.contains("node:") && !line.contains("java.base/"));
+    let own = lines[first..end].iter().filter(|line| !line.contains("node:") && !line.contains("java.base/"));
     Some(Stack {
         message: message.to_owned(),
-        function: own.find_map(|line| Some(FUNCTION.captures(line)?[1].to_owned())),
-        frames: owned(&lines[first..end.min(first + FRAME_LINES_MAX)]),
+        function: own.clone().find_map(|line| Some(FUNCTION.captures(line)?[1].to_owned())),
+        // Node opens the error's fields at the end of its last frame.
+        frames: own.take(FRAME_LINES_MAX).map(|line| line.trim_end_matches(" {").to_owned()).collect(),
         span: start..end,
         lines: owned(&lines[start..end.min(first + FRAME_LINES_MAX)]),
     })
