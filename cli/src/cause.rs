@@ -1,8 +1,10 @@
 //! What experiments say about the cause of a failure, in words.
 
+use std::collections::BTreeSet;
+
 use testbed::RunSpec;
 use testbed::cause::{Diagnosis, Experiment};
-use testbed::plan::Kind;
+use testbed::plan::{Kind, origin};
 use testbed::report::{Explanation, Fact};
 
 use crate::show;
@@ -79,7 +81,7 @@ impl CauseText {
                 return text;
             }
         };
-        let needed = diagnosis.needed_kinds.iter();
+        let needed = diagnosis.needed_kinds.iter().map(|kind| name_of_kind(*kind, diagnosis));
         text.lines.extend(
             needed.map(|kind| format!("it needs the kind `{kind}`: the run passes without those faults")),
         );
@@ -137,6 +139,16 @@ impl CauseText {
     }
 }
 
+/// The kind `operator` also stands for the own faults of services, which have other names.
+fn name_of_kind(kind: Kind, diagnosis: &Diagnosis) -> String {
+    let mut names = BTreeSet::new();
+    for fault in diagnosis.faults.iter().filter(|fault| fault.kind() == Some(kind)) {
+        let details = diagnosis.spec.fault_details.get(origin(&fault.name));
+        names.insert(details.and_then(|it| it.own_kind.as_deref()).unwrap_or(kind.info().name));
+    }
+    Vec::from_iter(names).join("` or `")
+}
+
 /// The name of a plan's fault, if it has only one.
 pub(crate) fn only_fault(spec: &RunSpec) -> Option<&str> {
     let mut faults = spec.faults();
@@ -159,5 +171,9 @@ fn traces(diagnosis: &Diagnosis) -> Vec<String> {
 pub(crate) fn symptoms(diagnosis: &Diagnosis, lines_max: usize) -> Explanation {
     let mut account = diagnosis.violation.account();
     account.facts.retain(|fact| !fact.is_trace_of_fault());
+    // An exit brings advice on the scenario, which is right only if no fault is needed.
+    if diagnosis.without_faults == Experiment::Passes {
+        account.facts.retain(|fact| !matches!(fact, Fact::Exit(_)));
+    }
     account.summary(lines_max)
 }

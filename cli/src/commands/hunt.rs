@@ -3,12 +3,13 @@
 pub(super) mod junit;
 mod page;
 mod points;
+mod progress;
 mod share;
 mod summary;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use clap::{Args, ValueHint};
@@ -21,10 +22,10 @@ use testbed::sweep::saved::ReplayFolder;
 use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
 use testbed::usual::Shift;
+use testbed::variants;
 use testbed::{RunContext, RunSpec, Seed, Verdict};
 
 use super::sweep::args::RunSelectionArgs;
-use super::sweep::progress::{ProgressReporter, RunCounts};
 use crate::args::{JOBS_MAX, LimitArgs};
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
@@ -32,12 +33,13 @@ use crate::interrupt;
 use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
-use crate::term::{OutputStream, Terminal};
+use crate::term::Terminal;
 use crate::text::{counted, one_line, span};
 use crate::thread_pool::{ThreadPool, threads};
 use crate::triage::{self, Lead, Search, TriageArgs, job_summary};
 use crate::values::duration;
 use crate::version::VERSION;
+use progress::{HuntProgress, locked};
 use share::SharedFolder;
 
 #[derive(Debug, Args)]
@@ -127,6 +129,8 @@ struct HuntFinding {
     /// The number of its run, from 1.
     run: u64,
     spec: RunSpec,
+    /// The failing run with the fewest faults. It is the cheapest to shrink.
+    simplest: RunSpec,
     /// The runs with this signature.
     failures: u64,
     kept: SavedReplays,
@@ -145,16 +149,9 @@ struct HuntDriver<'a> {
     share: Option<SharedFolder>,
     time: Option<Duration>,
     watch: Stopwatch,
-    counts: &'a ProgressCounts,
-    /// If given, it is told of each stage.
-    term: Option<&'a Terminal>,
-}
-
-/// The numbers of the progress line. The runner counts runs as they end, and each round corrects both numbers.
-#[derive(Default)]
-struct ProgressCounts {
-    runs: AtomicU64,
-    findings: AtomicU64,
+    progress: &'a Mutex<HuntProgress>,
+    /// Whether it names each stage and each new failure on stderr.
+    announces: bool,
 }
 
 pub(crate) fn run(args: &HuntArgs, term: &Terminal) -> Result<Exit, Problem> {
@@ -180,17 +177,10 @@ pub(super) fn search(
     let runner = interrupt::runner(&pool).with_limits(move || limits.watch());
     let share = args.share.then(|| SharedFolder::open(args)).transpose()?;
     let watch = Stopwatch::start();
-    let counts = &ProgressCounts::default();
-    let mut progress = ProgressReporter::start(args.runs, time, None, term);
-    let runner = runner.with_progress(move || {
-        // A shared hunt runs whole parts, which may go beyond `--runs`.
-        let runs = (counts.runs.fetch_add(1, Ordering::Relaxed) + 1).min(args.runs.unwrap_or(u64::MAX));
-        progress.tick(watch.elapsed(), || RunCounts {
-            runs,
-            violations: counts.findings.load(Ordering::Relaxed),
-        });
-    });
-    let driver = HuntDriver { args, runner, share, time, watch, counts, term: test.map(|_| term) };
+    let progress = Mutex::new(HuntProgress::start(args, time, term));
+    let runner = runner.with_progress(|| locked(&progress).count_run());
+    let driver =
+        HuntDriver { args, runner, share, time, watch, progress: &progress, announces: test.is_some() };
     let mut hunts: Vec<_> =
         scenarios.iter().map(|it| Hunt::new(it, args.changes.bug, Seed(args.seed))).collect();
     if let Some(test) = test {
@@ -201,6 +191,7 @@ pub(super) fn search(
     let ended = driver.search(&mut hunts, &mut results, &folder);
     let took = driver.watch.elapsed();
     drop(driver);
+    drop(progress);
     let search = Search {
         scenarios,
         bug: args.changes.bug,
@@ -208,13 +199,8 @@ pub(super) fn search(
         args: &args.triage,
         jobs: args.jobs,
         limits: Some(limits),
+        is_awaited: test.is_some(),
     };
-    if test.is_some() && !results.found.is_empty() && !interrupt::is_requested() {
-        term.write(
-            OutputStream::Stderr,
-            &format!("shrinking {}\n", counted(results.found.len() as u64, "failure")),
-        );
-    }
     let triage = search.triage(results.leads(scenarios), term);
     let end = (*ended.as_ref().unwrap_or(&End::Refused), took);
     let exit = summary::show(args, &hunts, (&results, &triage), end, test, term);
@@ -246,7 +232,7 @@ impl HuntDriver<'_> {
             // All scenarios finish a stage before the next begins. Then all get equal work.
             let hunt = hunts.iter_mut().min_by_key(|hunt| (hunt.stage(), hunt.events()));
             let hunt = hunt.expect("a hunt has at least one scenario");
-            if announced.replace(hunt.stage()) != Some(hunt.stage()) {
+            if self.announces && announced.replace(hunt.stage()) != Some(hunt.stage()) {
                 self.announce(hunt.stage());
             }
             let mut taken = Vec::new();
@@ -260,20 +246,18 @@ impl HuntDriver<'_> {
             let shifts =
                 hunts.iter().flat_map(|hunt| hunt.shifts().map(|shift| (hunt.scenario().name(), shift)));
             results.shifts = shifts.collect();
-            self.counts.runs.store(results.runs, Ordering::Relaxed);
-            self.counts.findings.store(results.found.len() as u64, Ordering::Relaxed);
+            locked(self.progress).set_runs(results.runs);
         }
     }
 
     fn announce(&self, stage: HuntStage) {
-        let Some(term) = self.term else { return };
         let text = match (stage, self.time, self.args.runs) {
             (HuntStage::Calm, ..) => "running once without faults".to_owned(),
             (HuntStage::Earlier, ..) => "trying the saved failures".to_owned(),
             (_, Some(time), _) => format!("searching for {}", span(time)),
             (_, None, runs) => format!("searching for {}", counted(runs.unwrap_or_default(), "run")),
         };
-        term.write(OutputStream::Stderr, &format!("{text}\n"));
+        locked(self.progress).say(&text);
     }
 
     /// The trials of a round, by number. The last ones are missing if the search ends.
@@ -281,21 +265,33 @@ impl HuntDriver<'_> {
         let round = hunt.round();
         let wanted =
             (round.end - round.start).min(self.args.runs.map_or(u64::MAX, |runs| runs - results.runs));
-        let Self { time, watch, .. } = *self;
+        let Self { time, watch, progress, announces, .. } = *self;
+        let show_failures = |trial: &Trial| {
+            let mut progress = locked(progress);
+            let signatures = progress.count_failures(hunt, trial);
+            if announces {
+                signatures.iter().for_each(|signature| progress.say(&format!("failure: {signature}")));
+            }
+        };
         let is_late = || is_over(time, watch);
         let (mut trials, later) = match &self.share {
             Some(share) => share.round(hunt, wanted, &self.runner, &is_late)?,
             None => {
-                let needs_one_more = results.found.len() + 1 == self.args.max_failures as usize;
+                let needs_one_more = results.findings() + 1 == self.args.max_failures as usize;
                 let is_last = |trial: &Trial| needs_one_more && results.has_new_violation(hunt, trial);
                 let numbers = (round.start..round.start + wanted).take_while(|_| !is_late());
                 let mut trials = Vec::new();
-                let later = run_trials(&self.runner, hunt, numbers, is_last, |trial| trials.push(trial))?;
+                let read = |numbered: NumberedTrial| {
+                    show_failures(&numbered.1);
+                    trials.push(numbered);
+                };
+                let later = run_trials(&self.runner, hunt, numbers, is_last, read)?;
                 (trials, later)
             }
         };
         // A cancelled trial must not hide the findings of later ones.
         trials.extend(later.into_iter().filter(|(_, trial)| results.has_new_violation(hunt, trial)));
+        trials.iter().for_each(|(_, trial)| show_failures(trial));
         Ok(trials)
     }
 }
@@ -323,28 +319,38 @@ fn run_trials(
 
 impl HuntResults {
     fn leads<'a>(&self, scenarios: &'a [Scenario]) -> Vec<Lead<'a>> {
-        let lead = |HuntFinding { scenario, violation, spec, failures, kept, .. }: &HuntFinding| Lead {
-            scenario: scenarios.iter().find(|it| it.name() == *scenario).expect("a finding has a scenario"),
-            signature: violation.signature.clone(),
-            short_signature: violation.short_signature().to_owned(),
-            violation: Some(violation.clone()),
-            summary: summary::explanation(violation),
-            spec: spec.clone(),
-            further_specs: Vec::new(),
-            failures: *failures,
-            runs: self.runs_of[scenario],
-            seeds: Vec::new(),
-            // A hunt chooses its faults by their results, so their shares prove nothing.
-            likelier: Vec::new(),
-            replay: kept.first().cloned(),
-            save_error: kept.lost.as_ref().map(|lost| lost.error.clone()),
-            command: None,
-        };
+        let lead =
+            |HuntFinding { scenario, violation, spec, simplest, failures, kept, .. }: &HuntFinding| Lead {
+                scenario: scenarios
+                    .iter()
+                    .find(|it| it.name() == *scenario)
+                    .expect("a finding has a scenario"),
+                signature: violation.signature.clone(),
+                short_signature: violation.short_signature().to_owned(),
+                violation: Some(violation.clone()),
+                summary: summary::explanation(violation),
+                spec: spec.clone(),
+                simpler_spec: (simplest != spec).then(|| simplest.clone()),
+                further_specs: Vec::new(),
+                failures: *failures,
+                runs: self.runs_of[scenario],
+                seeds: Vec::new(),
+                // A hunt chooses its faults by their results, so their shares prove nothing.
+                likelier: Vec::new(),
+                replay: kept.first().cloned(),
+                save_error: kept.lost.as_ref().map(|lost| lost.error.clone()),
+                command: None,
+            };
         self.found.iter().map(lead).collect()
     }
 
+    /// Variants of one error count once.
+    fn findings(&self) -> usize {
+        variants::count(self.found.iter().map(|finding| (&finding.scenario, Some(&finding.violation))))
+    }
+
     fn end(&self, args: &HuntArgs) -> Option<End> {
-        let is_full = self.found.len() + self.shifts.len() >= args.max_failures as usize
+        let is_full = self.findings() + self.shifts.len() >= args.max_failures as usize
             || self.difference.is_some()
             || self.calm_failure.is_some();
         is_full.then_some(End::Failures).or((args.runs == Some(self.runs)).then_some(End::Done))
@@ -410,6 +416,10 @@ impl HuntResults {
             && let Some(earlier) = self.found.iter_mut().find(|it| it.is_of(hunt, &again))
         {
             earlier.failures += 1;
+            let spec = hunt.spec_of(number, trial)?;
+            if spec.schedule.len() < earlier.simplest.schedule.len() {
+                earlier.simplest = spec;
+            }
         }
         // A trial is one run of the hunt. Check determinism by repeating it and comparing digests. Repeat only trials
         // that found a new failure, and the first trial if it passed.
@@ -428,7 +438,16 @@ impl HuntResults {
             // Ignore a save error: the unsaved replay stays in `kept`, and the summary prints it.
             let _ = folder.keep_recorded(&mut kept, trial.digest, || spec.clone(), record);
             let scenario = hunt.scenario().name();
-            self.found.push(HuntFinding { scenario, violation, run: self.runs, spec, failures: 1, kept });
+            let simplest = spec.clone();
+            self.found.push(HuntFinding {
+                scenario,
+                violation,
+                run: self.runs,
+                spec,
+                simplest,
+                failures: 1,
+                kept,
+            });
         }
         Ok(())
     }

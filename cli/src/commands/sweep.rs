@@ -145,6 +145,7 @@ pub(super) fn show(
         args: &output.triage,
         jobs,
         limits,
+        is_awaited: false,
     };
     let triage = search.triage(finding::leads(&report.sweep), term);
 

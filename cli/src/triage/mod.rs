@@ -44,6 +44,8 @@ use crate::views::HtmlReportArgs;
 
 /// Only this many leads get experiments, the most frequent first. A merge of shards has no other bound.
 const LEADS_MAX: usize = 10;
+/// Bisection takes a swarm down to a few faults in about so many runs.
+const SHRINK_RUNS_MIN: u64 = 20;
 /// The nearby runs of an earlier finding without Linux programs.
 const RETRY_EFFORT: Effort = Effort { runs: 1_000, events: 10_000_000 };
 
@@ -82,6 +84,8 @@ pub(crate) struct Lead<'a> {
     /// The message and the evidence of its first run.
     pub(crate) summary: Explanation,
     pub(crate) spec: RunSpec,
+    /// A failing run with fewer faults, from which shrinking starts.
+    pub(crate) simpler_spec: Option<RunSpec>,
     /// A few more of its failing runs.
     pub(crate) further_specs: Vec<RunSpec>,
     pub(crate) failures: u64,
@@ -108,7 +112,7 @@ enum Tried {
 pub(crate) struct Finding<'a> {
     /// The most frequent one.
     pub(crate) lead: Lead<'a>,
-    /// Those whose errors differ from its own only in names.
+    /// Those whose errors differ from its own only in names, or have its stack.
     variants: Vec<Lead<'a>>,
     /// The other symptoms of its cause.
     pub(crate) others: Vec<Lead<'a>>,
@@ -147,6 +151,8 @@ pub(crate) struct Search<'a> {
     pub(crate) jobs: Option<u16>,
     /// `None` if runs in this process would not be valid, so that no experiment is made.
     pub(crate) limits: Option<Limits>,
+    /// Whether a user waits. Each step is then named on stderr, and shrinking takes about as long as the search.
+    pub(crate) is_awaited: bool,
 }
 
 impl<'a> Search<'a> {
@@ -163,7 +169,9 @@ impl<'a> Search<'a> {
         let is_compared = earlier.is_some();
         let mut earlier = earlier.unwrap_or_default();
         let mut findings = Vec::new();
-        for (index, group) in variants::join(leads).into_iter().enumerate() {
+        let groups = variants::join(leads);
+        let experiments = groups.len().min(LEADS_MAX);
+        for (index, group) in groups.into_iter().enumerate() {
             let is_its = |saved: &mut SavedFinding<'_>| {
                 saved.scenario.name() == group.lead.scenario.name()
                     && saved.replay.signature().is_some_and(|signature| group.covers(signature))
@@ -171,7 +179,11 @@ impl<'a> Search<'a> {
             let own_earlier = Vec::from_iter(earlier.extract_if(.., is_its));
             let is_new = is_compared.then_some(own_earlier.is_empty());
             let Variants { lead, others: variants } = group;
-            let tried = if index < LEADS_MAX { self.experiment(&lead, term) } else { Tried::Nothing };
+            let tried = if index < experiments {
+                self.experiment(&lead, index, experiments, term)
+            } else {
+                Tried::Nothing
+            };
             let kept = if wants_page { keep(&folder, &lead, &tried, term) } else { None };
             if let Some(path) = &kept {
                 // The file of a variant has another name, and would count as a second finding once the bug is gone.
@@ -189,15 +201,23 @@ impl<'a> Search<'a> {
         Triage { findings, absent, is_compared, has_several_scenarios: self.scenarios.len() > 1 }
     }
 
-    fn experiment(&self, lead: &Lead<'_>, term: &Terminal) -> Tried {
+    /// `index` counts the leads that get experiments, which are `all` in number.
+    fn experiment(&self, lead: &Lead<'_>, index: usize, all: usize, term: &Terminal) -> Tried {
         let Some(limits) = self.limits else { return Tried::Nothing };
         let shrinks = self.args.page.is_wanted();
         let pool = ThreadPool::of(self.jobs);
         let spec = lead.spec.clone();
+        let simpler_spec = lead.simpler_spec.clone();
         let further_specs = lead.further_specs.clone();
         let signature = lead.signature.clone();
         let known = lead.scenario.known_findings().to_vec();
-        let task = format!("{} {signature}", if shrinks { "shrinking" } else { "trying without faults:" });
+        let mut effort = brief_effort(&spec);
+        if self.is_awaited && lead.scenario.commands().is_some() {
+            effort.runs = effort.runs.min(SHRINK_RUNS_MIN.max(lead.runs / all as u64));
+        }
+        let verb = if shrinks { "shrinking" } else { "trying without faults" };
+        let task = format!("{verb} {} of {all}: {signature}", index + 1);
+        self.announce(&task, term);
         let tried = with_progress(&task, term, move || {
             let runner = interrupt::runner(&pool).with_limits(move || limits.watch());
             if !shrinks {
@@ -207,11 +227,18 @@ impl<'a> Search<'a> {
             let needs_no_fault = |spec: &RunSpec| {
                 try_without_faults(runner.limits(), spec, &signature) == Experiment::FailsAlike
             };
-            let spec = further_specs.into_iter().find(needs_no_fault).unwrap_or(spec);
-            let diagnosis = diagnose(&runner, &spec, &signature, &known, brief_effort(&spec));
+            let spec = further_specs.into_iter().find(needs_no_fault).or(simpler_spec).unwrap_or(spec);
+            let diagnosis = diagnose(&runner, &spec, &signature, &known, effort);
             diagnosis.map_or(Tried::Nothing, |diagnosis| Tried::Shrunk(Box::new(diagnosis)))
         });
         tried.unwrap_or(Tried::Nothing)
+    }
+
+    fn announce(&self, task: &str, term: &Terminal) {
+        if self.is_awaited && !interrupt::is_requested() {
+            let line = term.folder(OutputStream::Stderr).line(&one_line(task), 2);
+            term.write(OutputStream::Stderr, &format!("{line}\n"));
+        }
     }
 
     fn examine_absent(&self, saved: SavedFinding<'a>, folder: &FindingFolder, term: &Terminal) -> Absent {
@@ -224,6 +251,7 @@ impl<'a> Search<'a> {
         let bug = self.bug;
         let attempt = move || retry(&replay, &scenario, bug, effort, &pool);
         let task = format!("trying the earlier finding {signature}");
+        self.announce(&task, term);
         let fate = if self.limits.is_some() { with_progress(&task, term, attempt) } else { None };
         let is_over = matches!(fate, Some(Retry::Gone(_) | Retry::Accepted));
         Absent {

@@ -44,6 +44,6 @@ impl PointTally {
     }
 
     pub(super) fn document(&self, scenario: &str) -> Value {
-        json!({ "scenario": scenario, "struck": self.struck, "left": self.left })
+        json!({ "scenario": scenario, "struck": self.struck, "left": self.left, "warning": self.warning() })
     }
 }

@@ -54,7 +54,7 @@ pub(super) fn show(
         term.json(&document);
     }
     let out = Terminal::people(args.json);
-    let findings = results.found.len() + results.shifts.len();
+    let findings = triage.findings.len() + results.shifts.len();
     let style = if findings == 0 { Style::Green } else { Style::Red };
     let mut lines = vec![
         format!(

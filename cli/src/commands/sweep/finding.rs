@@ -37,6 +37,7 @@ pub(super) fn leads<'a>(sweep: &'a Sweep<'a>) -> Vec<Lead<'a>> {
             violation: details.violation.clone(),
             summary: details.summary.clone(),
             spec: finding.spec(),
+            simpler_spec: None,
             further_specs: finding.further_specs().take(FURTHER_SEEDS).collect(),
             failures: finding.group.seeds,
             runs: totals.tally.runs,

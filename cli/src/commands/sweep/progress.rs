@@ -113,7 +113,9 @@ impl ProgressReporter {
         let mut text = format!("{}{of} runs, {}", count(runs), counted(violations, "violation"));
         let by_seeds = self.runs.filter(|_| rate > 0.0).map(|all| (all - runs) as f64 / rate);
         let by_time = self.time.map(|time| time.saturating_sub(elapsed).as_secs_f64());
-        if let Some(left) = by_seeds.into_iter().chain(by_time).reduce(f64::min) {
+        if let Some(left) = by_seeds.into_iter().chain(by_time).reduce(f64::min)
+            && left > 0.0
+        {
             text += &format!(", {} left", span(Duration::from_secs_f64(left.min(1e9))));
         }
         text + &format!(", {} runs/s", short(rate))
