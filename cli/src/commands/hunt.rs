@@ -149,6 +149,8 @@ struct HuntDriver<'a> {
     share: Option<SharedFolder>,
     time: Option<Duration>,
     watch: Stopwatch,
+    /// The reading of `watch` at which the search ends. The stages before it have none, or they could use up its time.
+    deadline: Option<Duration>,
     progress: &'a Mutex<HuntProgress>,
     /// Whether it names each stage and each new failure on stderr.
     announces: bool,
@@ -177,10 +179,11 @@ pub(super) fn search(
     let runner = interrupt::runner(&pool).with_limits(move || limits.watch());
     let share = args.share.then(|| SharedFolder::open(args)).transpose()?;
     let watch = Stopwatch::start();
-    let progress = Mutex::new(HuntProgress::start(args, time, term));
+    let progress = Mutex::new(HuntProgress::start(args, term));
     let runner = runner.with_progress(|| locked(&progress).count_run());
-    let driver =
-        HuntDriver { args, runner, share, time, watch, progress: &progress, announces: test.is_some() };
+    let announces = test.is_some();
+    let mut driver =
+        HuntDriver { args, runner, share, time, watch, deadline: None, progress: &progress, announces };
     let mut hunts: Vec<_> =
         scenarios.iter().map(|it| Hunt::new(it, args.changes.bug, Seed(args.seed))).collect();
     if let Some(test) = test {
@@ -215,25 +218,26 @@ pub(super) fn search(
 
 impl HuntDriver<'_> {
     fn search(
-        &self,
+        &mut self,
         hunts: &mut [Hunt<'_>],
         results: &mut HuntResults,
         folder: &ReplayFolder,
     ) -> Result<End, Problem> {
-        let mut announced = None;
+        let mut stage = None;
         loop {
             if interrupt::is_requested() {
                 return Ok(End::Interrupted);
             }
-            if let Some(end) = results.end(self.args).or(is_over(self.time, self.watch).then_some(End::Time))
+            if let Some(end) =
+                results.end(self.args).or(is_over(self.deadline, self.watch).then_some(End::Time))
             {
                 return Ok(end);
             }
             // All scenarios finish a stage before the next begins. Then all get equal work.
             let hunt = hunts.iter_mut().min_by_key(|hunt| (hunt.stage(), hunt.events()));
             let hunt = hunt.expect("a hunt has at least one scenario");
-            if self.announces && announced.replace(hunt.stage()) != Some(hunt.stage()) {
-                self.announce(hunt.stage());
+            if stage.replace(hunt.stage()) != Some(hunt.stage()) {
+                self.begin(hunt.stage());
             }
             let mut taken = Vec::new();
             for (number, trial) in self.round(hunt, results)? {
@@ -247,6 +251,16 @@ impl HuntDriver<'_> {
                 hunts.iter().flat_map(|hunt| hunt.shifts().map(|shift| (hunt.scenario().name(), shift)));
             results.shifts = shifts.collect();
             locked(self.progress).set_runs(results.runs);
+        }
+    }
+
+    fn begin(&mut self, stage: HuntStage) {
+        if stage == HuntStage::Search {
+            self.deadline = self.time.map(|time| self.watch.elapsed().saturating_add(time));
+            locked(self.progress).set_deadline(self.deadline);
+        }
+        if self.announces {
+            self.announce(stage);
         }
     }
 
@@ -265,7 +279,7 @@ impl HuntDriver<'_> {
         let round = hunt.round();
         let wanted =
             (round.end - round.start).min(self.args.runs.map_or(u64::MAX, |runs| runs - results.runs));
-        let Self { time, watch, progress, announces, .. } = *self;
+        let Self { deadline, watch, progress, announces, .. } = *self;
         let show_failures = |trial: &Trial| {
             let mut progress = locked(progress);
             let signatures = progress.count_failures(hunt, trial);
@@ -273,7 +287,7 @@ impl HuntDriver<'_> {
                 signatures.iter().for_each(|signature| progress.say(&format!("failure: {signature}")));
             }
         };
-        let is_late = || is_over(time, watch);
+        let is_late = || is_over(deadline, watch);
         let (mut trials, later) = match &self.share {
             Some(share) => share.round(hunt, wanted, &self.runner, &is_late)?,
             None => {
@@ -296,8 +310,8 @@ impl HuntDriver<'_> {
     }
 }
 
-fn is_over(time: Option<Duration>, watch: Stopwatch) -> bool {
-    time.is_some_and(|time| watch.elapsed() >= time)
+fn is_over(deadline: Option<Duration>, watch: Stopwatch) -> bool {
+    deadline.is_some_and(|deadline| watch.elapsed() >= deadline)
 }
 
 /// Runs the trials with these numbers, and passes them to `read` in order. Returns those that follow a cancelled one.

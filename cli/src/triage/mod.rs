@@ -250,7 +250,7 @@ impl<'a> Search<'a> {
         let scenario = saved.scenario.clone();
         let bug = self.bug;
         let attempt = move || retry(&replay, &scenario, bug, effort, &pool);
-        let task = format!("trying the earlier finding {signature}");
+        let task = format!("trying an earlier finding in up to {} runs: {signature}", effort.runs);
         self.announce(&task, term);
         let fate = if self.limits.is_some() { with_progress(&task, term, attempt) } else { None };
         let is_over = matches!(fate, Some(Retry::Gone(_) | Retry::Accepted));

@@ -76,6 +76,9 @@ fn test_finds_a_bug_without_a_swarm_and_tries_it_first_in_the_next_call() {
     has(&second.err, &["trying the saved failures"]);
     has(&second.out, &["in run 2, continuing"]);
 
+    // Those runs take longer than this search.
+    has(&dir.line("test s.toml --seed 2 --for 1ms").exits(1).err, &["searching for"]);
+
     write(&dir, &counter_keys("once"));
     has(&dir.line("test s.toml --seed 2 --runs 14").exits(0).out, &["1 gone"]);
     assert!(!dir.read("runs/junit.xml").contains("<failure"));

@@ -26,14 +26,18 @@ pub(super) fn locked(progress: &Mutex<HuntProgress>) -> MutexGuard<'_, HuntProgr
 }
 
 impl HuntProgress {
-    pub(super) fn start(args: &HuntArgs, time: Option<Duration>, term: &Terminal) -> Self {
+    pub(super) fn start(args: &HuntArgs, term: &Terminal) -> Self {
         Self {
-            reporter: ProgressReporter::start(args.runs, time, None, term),
+            reporter: ProgressReporter::start(args.runs, None, None, term),
             watch: Stopwatch::start(),
             runs: 0,
             runs_max: args.runs.unwrap_or(u64::MAX),
             failures: BTreeSet::new(),
         }
+    }
+
+    pub(super) fn set_deadline(&mut self, deadline: Option<Duration>) {
+        self.reporter.set_time(deadline);
     }
 
     pub(super) fn say(&self, line: &str) {

@@ -77,6 +77,10 @@ impl ProgressReporter {
         }
     }
 
+    pub(crate) fn set_time(&mut self, time: Option<Duration>) {
+        self.time = time;
+    }
+
     pub(super) fn skip(&mut self, runs: u64) {
         self.skipped = runs;
     }
