@@ -140,7 +140,7 @@ fn false_sometimes_gets_a_warning_unless_a_real_check_stands_beside_it() {
         (format!("test = {{ run = {sometimes}, finally = 'true' }}"), false),
     ] {
         let out = run(&dir, &keys).exits(0).out;
-        assert_eq!(out.contains("`p` was false, but a `sometimes` cannot fail"), is_warned, "{out}");
+        assert_eq!(out.contains("such as `p` was false, which fails no run"), is_warned, "{out}");
     }
 }
 

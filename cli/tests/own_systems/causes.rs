@@ -175,6 +175,15 @@ fault = [{ kind = 'kill', target = 'a', at = '500ms', restart-after = '100ms' }]
     dir.write("c.py", client.replace("    db.recv(9)", "    assert db.recv(9)"));
     let out = dir.line("sweep s.toml --seeds 0 --report a.html").exits(1).out;
     has(&out, &["passes without it", "a-1 went down before it answered test: query"]);
+
+    // Another service dies of that kill, and the test survives it.
+    let watcher = "service.b = { command = '/usr/bin/python3 b.py', after = ['a'] }";
+    dir.write("s.toml", format!("{}\n{watcher}", dir.read("s.toml")));
+    dir.write("c.py", client.replace("    db.recv(9)", "    time.sleep(9)"));
+    dir.write("b.py", "import socket\nassert socket.create_connection(('a', 7000)).recv(9)");
+    let out = dir.line("sweep s.toml --seeds 0 --report a.html").exits(1).out;
+    has(&out, &["node-stopped", "passes without it"]);
+    assert!(!out.contains("answered test"), "{out}");
 }
 
 #[test]

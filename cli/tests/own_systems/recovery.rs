@@ -31,8 +31,9 @@ fn service_that_never_worked_is_no_pass() {
 #[test]
 fn restarts_that_end_well_are_only_warnings() {
     let Some(dir) = scenario("good-restarts", "") else { return };
-    let once = service("sleep 1; mkdir once && exit 1; sleep 999", "restart = 'always'");
-    has(&run(&dir, &once).exits(0).out, &["warning a-1 failed, and was restarted"]);
+    let once =
+        service("sleep 1; mkdir once && echo fatal: no pool && exit 1; sleep 999", "restart = 'always'");
+    has(&run(&dir, &once).exits(0).out, &["warning a-1 failed, and was restarted (fatal: no pool)"]);
     has(&run(&dir, &service("sleep 1", "restart = 'always'")).exits(0).out, &["warning a-1 keeps exiting"]);
 }
 
@@ -73,4 +74,12 @@ fn test_gets_the_quiet_that_it_asks_for() {
     assert!((0.6..0.7).contains(&starts[1].0) && (1.8..1.9).contains(&starts[2].0), "{starts:?}");
     write(&dir, &keys("soon"));
     has(&dir.line("run s.toml").exits(2).err, &["with `soon`; give a number of seconds"]);
+}
+
+#[test]
+fn process_that_hangs_after_its_restart_shows_that_restart() {
+    let Some(dir) = scenario("late-restart", "") else { return };
+    let script = "mkdir once || exec sleep 999; echo up; sleep 1; exit 7";
+    let out = run(&dir, &service(script, "restart = 'always'\nready.output = 'up'")).exits(1).out;
+    has(&out, &["a-1 was not ready", "a-1 was restarted at", "status 7"]);
 }

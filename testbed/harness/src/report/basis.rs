@@ -75,7 +75,7 @@ pub enum BasisFact {
     Excused(String),
     /// This node has exited with status 0, although it seems meant to stay up.
     Exited(String),
-    /// The process of this node failed after the start-up, and its policy started it again.
+    /// The process of this node failed after the start-up, and its policy started it again. The detail is its error.
     Restarted(String),
     /// The process of this node exited with status 0 several times, and its policy started it again.
     Cycling(String),
@@ -306,7 +306,7 @@ impl Basis {
             BasisFact::Listened(name) if is_unused(name) => RunWarning::UnusedService(name.clone()),
             BasisFact::Excused(name) => RunWarning::ExcusedNode(name.clone()),
             BasisFact::Exited(name) => RunWarning::ExitedContainer(name.clone()),
-            BasisFact::Restarted(name) => RunWarning::RestartedProcess(name.clone()),
+            BasisFact::Restarted(name) => RunWarning::RestartedProcess(name.clone(), detail()),
             BasisFact::Cycling(name) => RunWarning::CyclingProcess(name.clone()),
             BasisFact::WithoutBreakpoints => RunWarning::SeesBreakpoints,
             BasisFact::ListedFaultStruck(name) if !self.has(&BasisFact::ListedFaultReached(name.clone())) => {

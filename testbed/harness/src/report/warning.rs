@@ -65,8 +65,8 @@ pub enum RunWarning {
     UnusedService(String),
     /// This node did not work at the end, after a fault had damaged its disk.
     ExcusedNode(String),
-    /// The process of this node failed, and its policy started it again.
-    RestartedProcess(String),
+    /// The process of this node failed as the text says, and its policy started it again.
+    RestartedProcess(String, String),
     /// The process of this node keeps exiting with status 0, and its policy starts it again.
     CyclingProcess(String),
     /// The listed fault with this name struck only links or disks that were not in use.
@@ -147,16 +147,17 @@ impl RunWarning {
             Self::ExcusedNode(name) => {
                 sentence!("{name} did not work at the end; that is excused, because a fault damaged its disk")
             }
-            Self::RestartedProcess(name) => {
-                sentence!("{name} failed, and was restarted; set `restart = \"no\"` to make that a finding")
-            }
+            Self::RestartedProcess(name, how) => sentence!(
+                "{name} failed, and was restarted ({how}); set `restart = \"no\"` to make that a finding",
+                how = Sentence::quote(how)
+            ),
             Self::CyclingProcess(name) => sentence!("{name} keeps exiting with status 0, and is restarted"),
             Self::HarmlessFault(name) => {
                 sentence!("the fault `{name}` struck only idle links or empty disks")
             }
             Self::HarmlessSwarm => "the faults struck only idle links or empty disks".into(),
             Self::OnlySometimes(name) => sentence!(
-                "`{name}` was false, but a `sometimes` cannot fail; an invariant needs `always`",
+                "a `sometimes` such as `{name}` was false, which fails no run; use `always` if it is an invariant",
                 name = Sentence::quote(name)
             ),
             Self::UnreadHistory(name) => sentence!(

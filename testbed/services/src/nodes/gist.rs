@@ -44,6 +44,8 @@ pub(super) fn pattern(text: &str) -> Regex {
 /// The fields of logfmt that hold a message.
 static MESSAGE_FIELD: LazyLock<Regex> =
     LazyLock::new(|| pattern(r#"\b(?:msg|message|error|err)="((?:[^"\\]|\\.)*)""#));
+/// The end of a summary such as `3 jobs done, 0 failed`.
+static ZERO_COUNT: LazyLock<Regex> = LazyLock::new(|| pattern(r"[,;] 0 (?:failed|failures|errors)\b"));
 /// Quotations, lists, objects and other fields.
 static DATA_SPAN: LazyLock<Regex> =
     LazyLock::new(|| pattern(r#"\w+=("[^"]*"|\S+)|"[^"]*"|\B'[^']*'|`[^`']*[`']|\[[^\]]*\]|\{.*\}"#));
@@ -63,7 +65,8 @@ pub(super) enum Severity {
 
 pub(super) fn has_error_word(line: &str) -> bool {
     let line = line.to_ascii_lowercase();
-    ERROR_WORDS.iter().any(|word| line.contains(word))
+    let has_word = |line: &str| ERROR_WORDS.iter().any(|word| line.contains(word));
+    has_word(&line) && has_word(&ZERO_COUNT.replace_all(&line, ""))
 }
 
 fn severity_of_label(label: &str) -> Option<Severity> {
@@ -249,6 +252,8 @@ mod tests {
             (r#"{"level":"warn","msg":"failed to reach the peer"}"#, Severity::Remark),
             (r#"{"level":20,"msg":"failed to poll"}"#, Severity::Remark),
             ("cannot open the log file", Severity::Error),
+            ("3 jobs processed, 0 failed", Severity::Plain),
+            ("job 0 failed", Severity::Error),
             ("time=1 level=fatal msg=bye", Severity::Fatal),
             ("    2027-01-05T12:00:00Z [ERROR] agent: no start", Severity::Error),
             ("    raise error", Severity::Remark),

@@ -272,7 +272,8 @@ impl<'a> Boot<'a> {
         if exit == Exit::Status(0) {
             status.lives.successes += 1;
         } else if self.deployment.node(self.node).disk_errors == 0 {
-            status.lives.has_failed = true;
+            let error = self.deployment.node(self.node).fatal_error.as_ref().map(|it| it.message.clone());
+            status.lives.first_failure.get_or_insert(error.unwrap_or_else(|| format!("it {exit}")));
         }
     }
 

@@ -269,6 +269,15 @@ impl Watcher {
             violation = violation.with_finer_shape(format!("{service}/{shape}"));
         }
         output.add_death(node.into(), fatal.as_ref(), &mut violation);
+        // The last lines may then be those of the dead process.
+        let lives = &self.deployment().lifecycle.status(node).lives;
+        if !is_crash_loop && let (Some(exit), Some(started)) = (lives.last_exit, lives.started()) {
+            violation.add(sentence!(
+                "{node} was restarted at {started}, after its process {exit}",
+                node,
+                started
+            ));
+        }
         violation
     }
 

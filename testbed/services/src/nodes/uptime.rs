@@ -33,8 +33,8 @@ pub(crate) struct Lives {
     latest: Duration,
     /// The exit after which the node's policy last started the process again, unless the node has gone down since.
     pub(super) last_exit: Option<Exit>,
-    /// Whether such an exit was a failure after the start-up, for which the node's disk gave no reason.
-    pub(crate) has_failed: bool,
+    /// The error of the first such failure after the start-up, for which the node's disk gave no reason.
+    pub(crate) first_failure: Option<String>,
     /// The number of such exits with the status 0, after the start-up.
     pub(super) successes: u32,
     /// Whether its process has exited with status 0 during the start-up, as it may.

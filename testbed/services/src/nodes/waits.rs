@@ -1,6 +1,6 @@
 //! Tracks unanswered requests and waiting threads, for the evidence of a hang or a stop.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -33,7 +33,14 @@ pub(crate) struct WaitLog {
     /// When each node last went down.
     downs: BTreeMap<NodeId, Time>,
     /// The latest requests that were open at such a time.
-    cut_requests: Vec<(Time, Sentence)>,
+    cut_requests: Vec<CutRequest>,
+}
+
+struct CutRequest {
+    at: Time,
+    /// Its sender and its server.
+    nodes: [NodeId; 2],
+    text: Sentence,
 }
 
 struct Message {
@@ -85,14 +92,19 @@ impl WaitLog {
             if let (Some(sender), Some(words)) = (sender, message.words()) {
                 let text =
                     sentence!("{node} went down before it answered {sender}{words}", node, sender, words);
-                self.cut_requests.push((now, text));
+                self.cut_requests.push(CutRequest { at: now, nodes: [sender, node], text });
             }
         }
         self.cut_requests.drain(..self.cut_requests.len().saturating_sub(WAITS_MAX));
     }
 
-    pub(crate) fn cut_requests(&self, until: Time) -> Vec<Sentence> {
-        self.cut_requests.iter().filter(|(at, _)| *at <= until).map(|(_, text)| text.clone()).collect()
+    /// If a finding accuses some nodes, the requests between other nodes say nothing about it.
+    pub(crate) fn cut_requests(&self, until: Time, accused: &BTreeSet<NodeId>) -> Vec<Sentence> {
+        let is_related = |request: &&CutRequest| {
+            let has_accused = request.nodes.iter().any(|node| accused.contains(node));
+            request.at <= until && (accused.is_empty() || has_accused)
+        };
+        self.cut_requests.iter().filter(is_related).map(|request| request.text.clone()).collect()
     }
 
     pub(super) fn note_threads(&mut self, node: NodeId, threads: Vec<ThreadWait>) {
@@ -121,6 +133,10 @@ impl WaitLog {
         if dead.iter().any(|(_, wait)| wait.request.is_some()) {
             dead.retain(|(_, wait)| wait.request.is_some());
         }
+        // The connections of a pool would all say the same.
+        dead.dedup_by_key(|(_, wait)| {
+            (wait.node, wait.thread.thread, wait.peer, wait.request.and_then(Message::words))
+        });
         for (at, wait) in dead.iter().take(WAITS_MAX) {
             let fact = wait.dead_since(*at);
             let text = Sentence::join(fact.lines(), "\n").for_people(&deployment.expander.names);

@@ -238,8 +238,8 @@ impl BasisReader {
         let lives = &lifecycle.status(node).lives;
         basis.extend(lives.is_cycling().then(|| BasisFact::Cycling(name())));
         // The failure of the main process covers its last words and its children.
-        if lives.has_failed {
-            return basis.note(BasisFact::Restarted(name()));
+        if let Some(failure) = &lives.first_failure {
+            return basis.note_with(BasisFact::Restarted(name()), failure.clone());
         }
         let state = self.deployment.node(node);
         if let Some(line) = &state.death {

@@ -113,7 +113,8 @@ impl Evidence {
         let involved = involved_values(&violation.subjects, records);
         writes.borrow().add_losses(&mut violation, &involved, &failing, at);
         report.borrow_mut().reread_losses = writes.borrow().reread(at);
-        report.borrow_mut().cut_requests = self.deployment.waits.borrow().cut_requests(at);
+        report.borrow_mut().cut_requests =
+            self.deployment.waits.borrow().cut_requests(at, &violation.subjects.nodes);
         violation.add_all(stalls.facts());
         let strikes = Vec::from_iter(fired.iter().filter(|fault| fault.at <= at && fault.kind().is_some()));
         // Beside other faults, nothing says that a stall matters.
