@@ -1,4 +1,4 @@
-//! The applications of `examples/`, and the built-in scenarios with operators. `.ci/full` sweeps them for longer.
+//! The applications of `examples/`, and the built-in scenarios with operators. `.ci/full` searches them for longer.
 
 use std::process::Command;
 
@@ -28,7 +28,8 @@ fn double_payment() {
     }
     let Some(dir) = dir("example-payment", &[]) else { return };
     dir.line("new app --from examples/double-payment").exits(0);
-    let fault = "kind='slow-link',target='db',every='1s',for='900ms',by='60ms'";
+    // The steps from the look to the commit then take longer than the client waits before it repeats.
+    let fault = "kind='slow-link',target='db',at='500ms',for='3s',by='100ms'";
     fails_until_fixed(&dir, "api", fault, "charged twice");
 }
 
