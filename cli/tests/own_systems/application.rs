@@ -75,6 +75,7 @@ fn test_finds_a_bug_without_a_swarm_and_tries_it_first_in_the_next_call() {
     let second = dir.line("test s.toml --seed 2 --runs 2").exits(1);
     has(&second.err, &["trying the saved failures"]);
     has(&second.out, &["in run 2, continuing"]);
+    assert!(!second.out.contains("no fault struck"), "{}", second.out);
 
     // Those runs take longer than this search.
     has(&dir.line("test s.toml --seed 2 --for 1ms").exits(1).err, &["searching for"]);

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testbed::Digest;
 use testbed::hunt::Hunt;
-use testbed::report::{Explanation, Finding, Violation};
+use testbed::report::{Explanation, Finding, RunWarning, Violation};
 use testbed::sweep::{self, End};
 
 use super::points::PointTally;
@@ -164,6 +164,8 @@ pub(super) fn gaps(hunt: &Hunt<'_>, may_doubt: bool) -> Vec<(&'static str, Strin
     let doubt = basis.doubt().filter(|_| may_doubt);
     let mut gaps = basis.gaps();
     gaps.retain(|(gap, _)| doubt.as_ref().is_none_or(|doubt| doubt.warning() != *gap));
+    // A search may end at its first run with faults, so that only the run without any has passed.
+    gaps.retain(|(gap, _)| may_doubt || *gap != RunWarning::RunWithoutFaults);
     let warnings = gaps.iter().map(|(gap, runs)| ("warning", one_line(&basis::gap(gap, *runs, basis))));
     let thin = if may_doubt { PointTally::of(hunt).and_then(|points| points.warning()) } else { None };
     let warnings = warnings.chain(thin.map(|warning| ("warning", warning)));
