@@ -129,6 +129,8 @@ pub(crate) struct KernelState {
     pub(crate) streams: StreamConfig,
     /// See [`WorldSettings::linux`].
     pub(crate) is_linux: bool,
+    /// See [`WorldSettings::resends_until_reset`].
+    pub(crate) resends_until_reset: bool,
     /// See [`WorldSettings::old_datagrams`].
     pub(crate) old_datagrams: Option<OldDatagrams>,
     /// See [`WorldSettings::per_entry`].
@@ -185,6 +187,7 @@ impl Kernel {
             connections: Connections::default(),
             streams: if settings.linux { config.streams.on_linux() } else { config.streams },
             is_linux: settings.linux,
+            resends_until_reset: settings.resends_until_reset,
             old_datagrams: settings.old_datagrams.then(|| OldDatagrams::new(config.nodes)),
             per_entry: settings.per_entry,
             start_date: settings.wall_clock_start(),

@@ -37,8 +37,9 @@ pub(crate) struct Segment<M> {
     first_sent: Time,
     /// The current retransmission timeout.
     timeout: Duration,
-    /// `None` marks an end notice.
+    /// An end notice has none. Nor has the repetition of a segment that was delivered.
     message: Option<M>,
+    is_end_notice: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -90,6 +91,7 @@ impl<M: Hash + WireSize> WorldInner<M> {
             first_sent: state.now,
             timeout: state.streams.resend_after,
             message: Some(message),
+            is_end_notice: false,
         };
         let ticket = self.segments.borrow_mut().insert(segment);
         // A new connection needs one round trip for the handshake before its first segment leaves.
@@ -122,10 +124,7 @@ impl<M> WorldInner<M> {
                 segment.phase = SegmentState::Flying;
                 state.dispatch_message((from, to), (arrival, outcome.tie), QueuedEventKind::Stream, ticket);
             }
-            fate => {
-                state.lose(segment.id, fate);
-                schedule_retransmit(state, segment, ticket);
-            }
+            fate => lose_segment(state, segment, ticket, fate),
         }
     }
 
@@ -185,13 +184,12 @@ impl<M> WorldInner<M> {
                     return None;
                 }
                 let cut = state.network.blocks.loses_arriving(pair.0, pair.1);
-                let is_reset = segment.message.is_none();
+                let is_reset = segment.is_end_notice;
                 if cut || !state.is_powered(to) {
                     if is_reset {
                         segments.remove(ticket);
                     } else {
-                        state.lose(segment.id, MessageFate::Cut);
-                        schedule_retransmit(state, segment, ticket);
+                        lose_segment(state, segment, ticket, MessageFate::Cut);
                     }
                     return None;
                 }
@@ -222,7 +220,13 @@ impl<M> WorldInner<M> {
                         return None;
                     }
                     SegmentAction::Stale => {
-                        segments.remove(ticket);
+                        // The reset may be lost. Only an acknowledgement or a reset stops the sender's timer (RFC 9293,
+                        // sections 3.8.1 and 3.10.8).
+                        if state.resends_until_reset && state.connections.is_current(direction, epoch) {
+                            schedule_retransmit(state, segment, ticket);
+                        } else {
+                            segments.remove(ticket);
+                        }
                         drop(segments);
                         let outcome = state.network.draw_stream(state.now, pair.1, pair.0, 0);
                         self.reset_after(state, direction.back(), epoch, outcome);
@@ -347,11 +351,27 @@ impl<M> WorldInner<M> {
         for ticket in early_segments {
             drop(self.segments.borrow_mut().remove(ticket));
         }
-        for (direction, epoch) in ways.into_iter().filter(|_| machine_stays_up) {
-            let outcome =
-                state.network.draw_stream(state.now, direction.from as usize, direction.to as usize, 0);
-            self.reset_after(state, direction, epoch, outcome);
+        for (direction, epoch) in ways {
+            if state.resends_until_reset {
+                self.resend_unacknowledged(state, direction.back(), epoch);
+            }
+            if machine_stays_up {
+                let outcome =
+                    state.network.draw_stream(state.now, direction.from as usize, direction.to as usize, 0);
+                self.reset_after(state, direction, epoch, outcome);
+            }
         }
+    }
+
+    /// A live receiver makes up for a lost acknowledgement once the link is open. A dead one cannot, so the sender resends.
+    fn resend_unacknowledged(&self, state: &mut KernelState, direction: StreamDirection, epoch: u32) {
+        let Some(number) = state.connections.unacknowledged_arrival(direction, epoch) else { return };
+        let timeout = state.streams.resend_after;
+        let segment =
+            Segment { number, timeout, is_end_notice: false, ..end_notice(state.now, direction, epoch) };
+        let segments = &mut *self.segments.borrow_mut();
+        let ticket = segments.insert(segment);
+        schedule_retransmit(state, segments.get_mut(ticket).expect("the segment was just stored"), ticket);
     }
 }
 
@@ -368,7 +388,15 @@ fn end_notice<M>(now: Time, direction: StreamDirection, epoch: u32) -> Segment<M
         first_sent: now,
         timeout: Duration::ZERO,
         message: None,
+        is_end_notice: true,
     }
+}
+
+fn lose_segment<M>(state: &mut KernelState, segment: &mut Segment<M>, ticket: SlabTicket, fate: MessageFate) {
+    if segment.message.is_some() {
+        state.lose(segment.id, fate);
+    }
+    schedule_retransmit(state, segment, ticket);
 }
 
 /// Schedules a lost segment's retransmission, or its final timeout.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use contract::{Address, Env, NodeId, Seed, StreamId, Time, WireSize};
-use seedbed_sim::config::{Latency, Links, NetConfig};
+use seedbed_sim::config::{Latency, Links, NetConfig, WorldSettings};
 use seedbed_sim::fault::Pause;
 use seedbed_sim::{Blocking, Event, Fault, World, WorldConfig};
 
@@ -159,6 +159,36 @@ fn process_kill_resets_connections_but_power_loss_does_not() {
         assert_eq!(numbers(&events, TWO), if power_loss { vec![] } else { vec![1] });
         world.env(ONE).send_stream(TWO.into(), NumberMessage(2));
         assert_eq!(numbers(&all(&world, Time::FAR), TWO), [2]);
+    }
+}
+
+/// The way back is cut while a message arrives, before or after its receiver has lost power.
+#[test]
+fn sender_resends_until_the_reset_of_a_dead_connection_arrives() {
+    for (resends, is_delivered) in [(true, true), (true, false), (false, true), (false, false)] {
+        let mut settings = WorldSettings::default();
+        settings.resends_until_reset = resends;
+        let world = World::with_settings(&WorldConfig { nodes: 2, ..WorldConfig::default() }, &settings);
+        let reboot = || {
+            world.crash(TWO);
+            world.restart(TWO);
+        };
+        world.env(ONE).send_stream(TWO.into(), NumberMessage(0));
+        assert_eq!(numbers(&all(&world, Time(1_000_000_000)), TWO), [0]);
+        let cut = world.block(&[Links::one_way(TWO, ONE)], Blocking::Drop);
+        if !is_delivered {
+            reboot();
+        }
+        world.env(ONE).send_stream(TWO.into(), NumberMessage(1));
+        assert_eq!(all(&world, Time(2_000_000_000)).len(), usize::from(is_delivered));
+        if is_delivered {
+            reboot();
+        }
+        assert_eq!(all(&world, Time(3_000_000_000)), []);
+        world.heal(cut);
+        // The reset must come well before the sender would give up.
+        let expected = Vec::from_iter(resends.then(|| disconnect(ONE, TWO)));
+        assert_eq!(all(&world, Time(6_000_000_000)), expected, "delivered: {is_delivered}");
     }
 }
 

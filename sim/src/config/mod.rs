@@ -147,6 +147,10 @@ pub struct WorldSettings {
     /// Whether commands draw new random bytes and delays after a branch. Without it, they repeat those of its parent.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub redraws_at_branches: bool,
+    /// Whether a sender resends its unacknowledged segments to a dead connection until a reset gets through. Without it,
+    /// one lost reset or acknowledgement can leave the sender waiting for ever.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub resends_until_reset: bool,
     /// The Unix time at which the wall clocks of programs start, in seconds. Without it, that is 14 November 2023.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start_date: Option<u32>,

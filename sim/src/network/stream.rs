@@ -158,6 +158,12 @@ impl Connections {
         own
     }
 
+    /// The number of a side's latest segment that has arrived, if the acknowledgement has not.
+    pub(crate) fn unacknowledged_arrival(&mut self, direction: StreamDirection, epoch: u32) -> Option<u64> {
+        let (_, own, peer) = self.sides(direction);
+        (own.epoch == epoch && own.acknowledged < peer.received).then_some(peer.received)
+    }
+
     /// A side's segment was lost.
     pub(crate) fn lose(&mut self, direction: StreamDirection, number: u64, ticket: SlabTicket) {
         self.sides(direction).1.lost.insert(number, ticket);

@@ -157,6 +157,7 @@ impl Scenario {
         let expects_linux = self.commands().is_some() || setup.as_ref().is_some_and(|it| it.expects_linux);
         spec.settings.linux = cluster.kernel.as_ref().map_or(expects_linux, |it| it.value.text == "linux");
         spec.settings.message_batches = setup.as_ref().is_some_and(|setup| setup.on_tokio);
+        spec.settings.resends_until_reset = spec.settings.linux;
         let runs_commands = self.commands().is_some() || setup.is_some_and(|setup| setup.command.is_some());
         if runs_commands {
             self.refuse_requests()?;
