@@ -4,19 +4,22 @@
 //!
 //! One unhandled call also fails with many errors, such as a refusal, a reset and a timeout. Those share a deep stack.
 
-use crate::report::Violation;
+use crate::report::{FindingKind, Violation};
 
 /// At most one in this many words of a signature may be a name.
 const WORDS_PER_NAME: usize = 3;
-/// A stack of this many frames tells one call from all others. A script's own checks have fewer.
-const DEEP_FRAMES: usize = 4;
+/// A stack of this many frames tells one call of a service from all others.
+const DEEP_FRAMES: usize = 3;
+/// A test's own checks may share a helper, and so a stack of three frames.
+const DEEP_TEST_FRAMES: usize = 4;
 /// This many variants count as one more finding. Otherwise new names could fill a search's memory.
 const VARIANTS_PER_FINDING: usize = 10;
 
 /// Whether two errors are one. They must share their stack, or the words that differ must have come in messages.
 pub fn are_variants(one: &Violation, other: &Violation) -> bool {
     let has_same_stack = !one.subjects.frames.is_empty() && one.subjects.frames == other.subjects.frames;
-    if has_same_stack && one.subjects.frames.len() >= DEEP_FRAMES {
+    let deep = if one.kind == FindingKind::Test { DEEP_TEST_FRAMES } else { DEEP_FRAMES };
+    if has_same_stack && one.subjects.frames.len() >= deep {
         return true;
     }
     if !has_same_stack && one.subjects.message_words.is_empty() {

@@ -320,3 +320,16 @@ fault = [{ kind = 'io-error', at = '300ms', for = '200ms', share = 1.0, side = '
         &["a write of n1 to /data/log failed at", "it went on, wrote put("],
     );
 }
+
+#[test]
+fn caution_of_a_set_up_is_no_error_of_its_node() {
+    let Some(dir) = scenario("set-up-caution", "") else { return };
+    let keys = |setup: &str, command: &str| {
+        format!(
+            "service.a = {{ setup = 'echo {setup}', command = \"sh -c 'echo {command}; sleep 99'\" }}\ntest.finally = 'false'"
+        )
+    };
+    has(&run(&dir, &keys("ok", "it may be corrupt")).exits(1).out, &["the last error of a-1"]);
+    let out = run(&dir, &keys("it may be corrupt", "ok")).exits(1).out;
+    assert!(!out.contains("the last error of a-1"), "{out}");
+}

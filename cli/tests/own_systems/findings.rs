@@ -204,6 +204,11 @@ fn errors_of_one_call_are_one_finding() {
     let own_errors =
         own_errors.replace("random.choice([poll, pay])", "index = random.randrange(2)\n[poll, pay][index]");
     assert_eq!(findings(&own_errors), 2);
+
+    let shallow = CALLS.replace("random.choice([poll, pay])", "import time; time.sleep(0.5); query");
+    assert_eq!(findings(&shallow), 2);
+    write(&dir, "service.a.command = '/usr/bin/python3 -S calls.py'\ntest.run = 'sleep 2'");
+    assert_eq!(findings(&shallow), 1);
 }
 
 /// The server dies of the user that it is sent, or of one of two files.

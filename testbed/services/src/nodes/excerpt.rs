@@ -58,6 +58,13 @@ impl Excerpt {
         self.expects_error = true;
     }
 
+    pub(super) fn forget_errors(&mut self) {
+        self.earlier_errors.clear();
+        for line in &mut self.last {
+            line.is_error = false;
+        }
+    }
+
     pub(super) fn restart(&mut self) {
         self.earlier_errors.clear();
         for line in &mut self.last {

@@ -129,6 +129,8 @@ impl<'a> Boot<'a> {
         }
         self.deployment.node(self.node).is_set_up = false;
         self.set_up().await?;
+        // The cautions of a set-up that has succeeded, such as those of `initdb`, explain no later failure.
+        self.deployment.output.forget_errors(self.node.into());
         self.deployment.node(self.node).is_set_up = true;
         Ok(())
     }

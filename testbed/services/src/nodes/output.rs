@@ -103,6 +103,11 @@ impl OutputLog {
         }
     }
 
+    /// Takes none of a machine's lines so far for an error.
+    pub(super) fn forget_errors(&self, machine: Address) {
+        self.machines.borrow_mut().entry(machine).or_default().excerpt.forget_errors();
+    }
+
     /// Takes a machine's next line for an error.
     pub(super) fn expect_error(&self, machine: Address) {
         self.machines.borrow_mut().entry(machine).or_default().excerpt.expect_error();
