@@ -25,7 +25,7 @@ use testbed::usual::Shift;
 use testbed::variants;
 use testbed::{RunContext, RunSpec, Seed, Verdict};
 
-use super::sweep::args::RunSelectionArgs;
+use super::sweep::args::{RunSelectionArgs, option};
 use crate::args::{JOBS_MAX, LimitArgs};
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
@@ -34,7 +34,7 @@ use crate::limits::Limits;
 use crate::problem::Problem;
 use crate::stopwatch::Stopwatch;
 use crate::term::Terminal;
-use crate::text::{counted, one_line, span};
+use crate::text::{command_line, counted, one_line, span};
 use crate::thread_pool::{ThreadPool, threads};
 use crate::triage::{self, Lead, Search, TriageArgs, job_summary};
 use crate::values::duration;
@@ -89,6 +89,13 @@ pub(super) struct TestOptions {
     pub(super) junit: PathBuf,
     /// The command that repeats the call, without its `--runs`.
     pub(super) words: Vec<String>,
+}
+
+impl TestOptions {
+    /// The command that repeats a call with so many runs.
+    fn repetition(&self, runs: u64) -> String {
+        command_line(&[self.words.clone(), option("runs", [runs.max(1)])].concat())
+    }
 }
 
 type NumberedTrial = (u64, Trial);
@@ -210,7 +217,11 @@ pub(super) fn search(
     if let Some(test) = test {
         junit::write(&hunts, &results, exit, took, &test.junit)?;
     }
-    let overview = page::overview(args, &hunts, &results, exit, took);
+    let mut overview = page::overview(args, &hunts, &results, exit, took);
+    // Without `--seed`, the words of the call would start another search.
+    if let Some(test) = test {
+        overview.reproduce = test.repetition(results.runs);
+    }
     job_summary::write(&triage, &format!("{}: {}", overview.title, overview.verdict), term);
     args.triage.page.write(term, || triage::page::chapters(&triage, overview))?;
     ended.map(|_| exit)

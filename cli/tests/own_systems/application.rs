@@ -2,6 +2,7 @@
 
 use super::{IDLE, run, scenario, write};
 use crate::binaries::{dir, has};
+use crate::browser::Browser;
 use crate::command::TestDir;
 use crate::tools;
 
@@ -120,6 +121,11 @@ fn test_repeats_a_call_by_its_seed_and_its_runs() {
     let seed = first["seed"].as_u64().expect("the seed should be a number");
     assert_eq!(digest(seed), first["digest"]);
     assert_ne!(digest(seed + 1), first["digest"]);
+
+    let seed = &dir.line("test small.toml --runs 6 --json").exits(0).json()["seed"];
+    let Some(mut browser) = Browser::start() else { return };
+    browser.open(&dir.0.join("runs/report.html"));
+    browser.shows("header", &format!("--seed {seed} --runs 6"));
 }
 
 #[test]

@@ -50,7 +50,7 @@ pub(super) fn overview(
         let row = |(finding, runs): (&KnownFinding, u64)| {
             [finding.name.clone(), hunt.scenario().name(), count(runs), finding.reason.clone()]
         };
-        hunt.known_findings().map(row)
+        hunt.known_findings().filter(|(_, runs)| *runs > 0).map(row)
     });
     chapter.table("Known findings", ["Name", "Scenario", "Runs", "Reason"], known);
     for hunt in hunts {

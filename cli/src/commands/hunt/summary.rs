@@ -12,13 +12,12 @@ use super::points::PointTally;
 use super::{BadTrial, HuntArgs, HuntFinding, HuntResults, TestOptions};
 use crate::basis;
 use crate::commands::sweep::ONLY_KNOWN_FINDINGS;
-use crate::commands::sweep::args::option;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::properties;
 use crate::show::bug_not_reached;
 use crate::term::{Style, Terminal};
-use crate::text::{command_line, count, counted, one_line, span};
+use crate::text::{count, counted, one_line, span};
 use crate::triage::text::FindingsText;
 use crate::triage::{self, Lead, Triage};
 use crate::wrap::wrapped;
@@ -134,8 +133,8 @@ pub(super) fn show(
             &format!("nothing was searched, because the run without faults does not pass: {why}"),
         ));
     } else if let Some(test) = test {
-        let words = [test.words.clone(), option("runs", [results.runs.max(1)])].concat();
-        lines.push(term.folder(out).command("repeat: ", &command_line(&words)).trim_end().to_owned());
+        lines
+            .push(term.folder(out).command("repeat: ", &test.repetition(results.runs)).trim_end().to_owned());
     } else if matches!(end, End::Time | End::Interrupted) {
         let why = if end == End::Time { "the time is up" } else { "interrupted" };
         let how = if args.share { "the same command goes on" } else { "another --seed searches elsewhere" };
