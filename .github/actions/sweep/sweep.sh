@@ -9,8 +9,13 @@ arguments=()
 [ -z "${SEEDS-}" ] || arguments+=(--seeds "$SEEDS")
 [ -z "${FOR-}" ] || arguments+=(--for "$FOR")
 
+# A file in an ignored folder, such as that of a build, is no setting of the project.
+settings() {
+    git ls-files --cached --others --exclude-standard ':(glob)**/seedbed.toml' 2>/dev/null || find . -name seedbed.toml
+}
+
 mkdir -p "$OUT"
-if [ -z "${SEEDS-}${ARGUMENTS-}" ] && [ -z "$(find . -name seedbed.toml -print -quit)" ]; then
+if [ -z "${SEEDS-}${ARGUMENTS-}" ] && [ -z "$(settings)" ]; then
     exec "$SEEDBED" test "${arguments[@]}" --out "$OUT"
 fi
 # Seedbed itself prints the annotations, and writes the job's summary.
