@@ -127,3 +127,23 @@ fn a_value_is_saved_on_request_or_with_a_warning() {
     let replay = dir.line(&format!("replay {} --allow-commands", dir.only_file("runs"))).exits(1);
     has(&replay.out, &["reproduced", "fatal: yes, passed-s3cr3t"]);
 }
+
+#[test]
+fn configs_and_secrets_without_files_are_written_and_their_variables_withheld() {
+    let Some(dir) = project("written-configs") else { return };
+    let services = r#"
+  job: {image: box, command: /new/start, configs: [{source: start, target: /new/start}], secrets: [token]}
+configs:
+  start:
+    content: |
+      #!/bin/sh
+      read token </run/secrets/token
+      sleep 0.5
+      echo "fatal: {id} $$token ${INNER} $${#token}"; exit 1
+secrets: {token: {environment: PASSED}}"#;
+    write(&dir, services, "budget.time = '1s'");
+    let sweep = with(&dir, &VARIABLES, "sweep s.toml --seeds 0..1").exits(1);
+    let replay = format!("replay {} --allow-commands", first_file(&sweep, ".json"));
+    has(&with(&dir, &VARIABLES, &replay).exits(1).out, &["fatal: {id} ${PASSED} ${INNER} 13"]);
+    assert_withheld(&saved_in(&dir, "runs"));
+}

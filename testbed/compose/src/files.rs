@@ -127,6 +127,7 @@ impl<'a> Files<'a> {
         self.relocate(&mut service.working_folder);
         self.relocate(&mut service.replicas);
         self.relocate(&mut service.mounts);
+        self.relocate(&mut service.copied_files);
         self.relocate(service.dependencies.iter_mut().map(|dependency| &mut dependency.service));
         self.relocate(&mut service.health_check);
         self.relocate(&mut service.post_start);

@@ -120,9 +120,9 @@ pub(crate) const VOLUME: Keys = Keys {
 
 pub(crate) const FILE: Keys = Keys {
     prefix: "configs/secrets.",
-    taken: "file",
+    taken: "content environment external file",
     ignored: "labels name",
-    refused: &[("content environment external", "save the content in a file, and name it with `file`")],
+    refused: &[],
 };
 
 pub(crate) const FILE_MOUNT: Keys =

@@ -21,6 +21,7 @@
 //! - An unquoted date stays as it is written.
 //! - The values of ignored keys, and services outside the active profiles, are not checked.
 
+mod configs;
 mod context;
 mod dependencies;
 mod duration;
@@ -55,8 +56,8 @@ mod yaml;
 
 pub use insertion::Insertion;
 pub use model::{
-    Condition, Dependency, HealthCheck, Hook, Located, Mount, MountSource, Origin, Project, Restart, Service,
-    Span,
+    Condition, CopiedFile, Dependency, HealthCheck, Hook, Located, Mount, MountSource, Origin, Project,
+    Restart, Service, Span,
 };
 pub use project::{read, read_env_file};
 pub use report::{Problem, Warning};

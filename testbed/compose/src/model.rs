@@ -89,8 +89,10 @@ pub struct Service {
     pub working_folder: Option<Located<String>>,
     /// `scale` or `deploy.replicas`. A service with 0 is left out of the project.
     pub replicas: Option<Located<u16>>,
-    /// `volumes`, `tmpfs`, `configs` and `secrets`. Their targets differ.
+    /// `volumes`, `tmpfs`, and the `configs` and `secrets` that have a `file`. Their targets differ.
     pub mounts: Vec<Located<Mount>>,
+    /// The other `configs` and `secrets`. The insertions are those of the content.
+    pub copied_files: Vec<Located<CopiedFile>>,
     /// `depends_on`, `links` and `network_mode`. They name services of the project, and form no cycle.
     pub dependencies: Vec<Dependency>,
     /// `healthcheck`.
@@ -138,6 +140,16 @@ pub struct Mount {
     pub target: String,
     /// Whether writes fail.
     pub is_read_only: bool,
+}
+
+/// A file that is written into a container before it starts.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct CopiedFile {
+    /// A path like [`Mount::target`].
+    pub target: String,
+    /// Its text.
+    pub content: String,
 }
 
 /// The origin of a mount's content.

@@ -1,9 +1,9 @@
-//! Reads a service's `volumes`, `tmpfs`, `configs` and `secrets`.
+//! Reads a service's `volumes` and `tmpfs`.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use crate::context::{Context, Section};
+use crate::context::Context;
 use crate::keys::{self, Fields};
 use crate::node::Node;
 use crate::report::Report;
@@ -27,18 +27,20 @@ const IGNORED_OPTIONS: [&str; 12] = [
 
 type Outcome = Result<Located<Mount>, Problem>;
 
-pub(crate) fn read(service: Fields<'_>, context: &Context<'_>) -> Vec<Located<Mount>> {
+/// The result includes the mounts `of_configs`.
+pub(crate) fn read(
+    service: Fields<'_>,
+    of_configs: Vec<Located<Mount>>,
+    context: &Context<'_>,
+) -> Vec<Located<Mount>> {
     let report = context.report;
     let volumes = service.list("volumes", |node| {
         if node.is_mapping() { long_form(node, context) } else { short_form(node, context) }
     });
-    let mut mounts = last_of_each_target(volumes);
+    let mut mounts = last_of_each_target(volumes, |mount| &mount.value.target);
     let mut targets = BTreeSet::from_iter(mounts.iter().map(|mount| mount.value.target.clone()));
     let in_memory = service.one_or_many("tmpfs").iter().filter_map(|node| report.check(tmpfs(node, context)));
-    // The default folders are from the Compose Specification, "configs" and "secrets".
-    let configs = service.list("configs", |node| file(node, &context.configs, "", context));
-    let secrets = service.list("secrets", |node| file(node, &context.secrets, "/run/secrets", context));
-    for mount in in_memory.chain(last_of_each_target(configs)).chain(last_of_each_target(secrets)) {
+    for mount in in_memory.chain(of_configs) {
         let target = &mount.value.target;
         if !targets.insert(target.clone()) {
             report.refuse(Problem::new(
@@ -70,10 +72,10 @@ pub(crate) fn warn_of_socket(service: &Service, report: &Report) {
 }
 
 /// Compose keeps the last of a list's mounts with one target (compose-go, `override/uncity.go`).
-fn last_of_each_target(mut mounts: Vec<Located<Mount>>) -> Vec<Located<Mount>> {
+pub(crate) fn last_of_each_target<T>(mut mounts: Vec<T>, target_of: fn(&T) -> &String) -> Vec<T> {
     let mut targets = BTreeSet::new();
     mounts.reverse();
-    mounts.retain(|mount| targets.insert(mount.value.target.clone()));
+    mounts.retain(|mount| targets.insert(target_of(mount).clone()));
     mounts.reverse();
     mounts
 }
@@ -143,23 +145,12 @@ fn tmpfs(node: &Node, context: &Context<'_>) -> Outcome {
     mount(node, MountSource::Memory, target, options.split(',').any(|option| option == "ro"))
 }
 
-/// Reads a config or a secret. A relative target lies in `folder`.
-fn file(node: &Node, section: &Section<'_>, folder: &str, context: &Context<'_>) -> Outcome {
-    let mut name = node;
-    if node.is_mapping() {
-        keys::FILE_MOUNT.open(node, context.report)?;
-        name = node.require("source")?;
-    }
-    let path = section.find(name.text()?, &name.span)?.require("file")?;
-    context.variables.charge(path.text()?.len(), &path.span)?;
-    let source = MountSource::Host(host_path(path.text()?, path, context)?);
-    match node.get("target").unwrap_or(name).text()? {
-        target if target.starts_with('/') => mount(node, source, target, true),
-        target => mount(node, source, &format!("{folder}/{target}"), true),
-    }
+fn mount(node: &Node, source: MountSource, target: &str, is_read_only: bool) -> Outcome {
+    Ok(node.locate(Mount { source, target: target_path(node, target)?, is_read_only }))
 }
 
-fn mount(node: &Node, source: MountSource, target: &str, is_read_only: bool) -> Outcome {
+/// The form that [`Mount::target`] has.
+pub(crate) fn target_path(node: &Node, target: &str) -> Result<String, Problem> {
     let mut names = Vec::new();
     for name in target.split('/') {
         match name {
@@ -171,7 +162,7 @@ fn mount(node: &Node, source: MountSource, target: &str, is_read_only: bool) -> 
     if !target.starts_with('/') || names.is_empty() {
         return Err(node.problem(format!("cannot mount at `{target}`"), "write an absolute path below `/`"));
     }
-    Ok(node.locate(Mount { source, target: format!("/{}", names.join("/")), is_read_only }))
+    Ok(format!("/{}", names.join("/")))
 }
 
 /// Expands a leading `~`. A relative result starts at the main file's folder.

@@ -9,8 +9,8 @@ use crate::network_mode::{self, NetworkMode};
 use crate::node::Node;
 use crate::report::Report;
 use crate::{
-    Hook, Insertion, Located, Problem, Restart, Service, duration, environment, extra_hosts, health, mounts,
-    networks, resources, words,
+    Hook, Insertion, Located, Problem, Restart, Service, configs, duration, environment, extra_hosts, health,
+    mounts, networks, resources, words,
 };
 
 /// A service before it is checked against the others.
@@ -37,6 +37,7 @@ pub(crate) fn read(
     let policy = deploy.and_then(|deploy| deploy.read("restart_policy", |node| restart_policy(node, report)));
     let environment = environment::read(fields, context);
     let resources = resources::read(fields, deploy, report);
+    let configs = configs::read(fields, context);
     let mut service = Service {
         name: name.clone(),
         image: report.check(image(name, fields, context)).unwrap_or_default(),
@@ -56,7 +57,8 @@ pub(crate) fn read(
         groups: fields.list("group_add", Node::string),
         working_folder: fields.string("working_dir"),
         replicas,
-        mounts: mounts::read(fields, context),
+        mounts: mounts::read(fields, configs.mounts, context),
+        copied_files: configs.copies,
         dependencies: Vec::new(),
         health_check: fields.read("healthcheck", |node| health::read(node, report)),
         post_start: fields.list("post_start", |node| hook(node, report)),

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use checker::formats::text;
 use compose::{Condition, HealthCheck, Hook, Located, Mount, MountSource, Project, Restart, Service};
+use run::commands::Template;
 use toml::de::{DeArray, DeTable, DeValue};
 use toml::{Spanned, Table, Value};
 
@@ -195,6 +196,12 @@ impl ComposeFile {
         let variables = variables
             .map(|(name, value)| (name, withholder.text(value, &service.environment_insertions[name])));
         offer_variables(keys, variables, &self.span(&service.name));
+        for file in &service.copied_files {
+            let span = &self.span(file);
+            let Some(files) = ensure_section(keys, "files", span) else { return };
+            let content = withholder.text(&file.value.content, &file.insertions);
+            offer(files, &Template::literal(&file.value.target), content, span);
+        }
     }
 
     fn add_machine(&self, service: &Service, keys: &mut DeTable<'_>) {

@@ -1,6 +1,6 @@
 //! Puts placeholders where a Compose file has the values of variables. So no scenario or spec holds those values.
 //!
-//! Only commands and `environment` are templates. A value in another key, such as an image's tag, stays.
+//! Only commands, `environment` and `files` are templates. A value in another key, such as an image's tag, stays.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::env;
