@@ -103,7 +103,9 @@ class Watch:
         """A client resumes after this revision. So a wrong one loses or repeats events."""
         self.check(PROGRESS_NOT_AHEAD, revision < self.expected, revision)
         self.check(PROGRESS_NOT_EARLY, revision + 1 >= self.start, revision)
-        self.check(PROGRESS_NOT_BEHIND, revision + 1 >= self.expected, revision)
+        # Before the first event, this would only repeat the check above.
+        if self.expected > self.start:
+            self.check(PROGRESS_NOT_BEHIND, revision + 1 >= self.expected, revision)
 
     def check(self, guarantee: Guarantee, holds: bool, revision: int) -> None:
         guarantee.check(holds, member=self.member, start=self.start, expected=self.expected, got=revision)
