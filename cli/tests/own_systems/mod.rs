@@ -1,5 +1,6 @@
 //! Services, and the user's own test of them.
 
+mod accounts;
 mod application;
 mod assertions;
 mod bad_input;
@@ -12,6 +13,7 @@ mod findings;
 mod host_files;
 mod linux;
 mod machine;
+mod multicast;
 mod names;
 mod quotes;
 mod recovery;
