@@ -4,6 +4,7 @@ pub(crate) mod junit;
 mod page;
 mod points;
 mod progress;
+mod repeat;
 mod share;
 mod summary;
 
@@ -17,13 +18,13 @@ use testbed::batch::Runner;
 use testbed::hunt::{Hunt, HuntStage, Trial};
 use testbed::replay::SavedRun;
 use testbed::report::{Ending, Violation};
-use testbed::scenario::{Scenario, Source};
+use testbed::scenario::Scenario;
 use testbed::sweep::saved::ReplayFolder;
 use testbed::sweep::{End, SavedReplays};
 use testbed::twice::Difference;
 use testbed::usual::Shift;
 use testbed::variants;
-use testbed::{RunContext, RunSpec, Seed, Verdict};
+use testbed::{RunSpec, Seed, Verdict};
 
 use super::sweep::args::{RunSelectionArgs, option};
 use crate::args::{JOBS_MAX, LimitArgs};
@@ -446,62 +447,41 @@ impl HuntResults {
                 earlier.simplest = spec;
             }
         }
-        // A trial is one run of the hunt. Check determinism by repeating it and comparing digests. Repeat only trials
-        // that found a new failure, and the first trial if it passed.
-        if violation.is_none() && (number > 0 || trial.ending() != Ending::Passed) {
-            return Ok(());
-        }
-        let spec = hunt.spec_of(number, trial)?;
-        let mut kept = SavedReplays::default();
-        let repeat = repeat(spec.clone(), trial);
-        self.difference = self.difference.take().or(repeat.difference);
-        if let Some(violation) = violation {
-            // To save time, a trial does not trace the keys or the message behind its violation. The repeat does.
-            let explained = repeat.violation.filter(|it| it.signature == violation.signature);
-            let violation = explained.unwrap_or(violation);
-            let record = |spec| Some(replay(hunt.scenario().source().clone(), spec, trial));
-            // Ignore a save error: the unsaved replay stays in `kept`, and the summary prints it.
-            let _ = folder.keep_recorded(&mut kept, trial.digest, || spec.clone(), record);
-            let scenario = hunt.scenario().name();
-            let simplest = spec.clone();
-            self.found.push(HuntFinding {
-                scenario,
-                violation,
-                run: self.runs,
-                spec,
-                simplest,
-                failures: 1,
-                kept,
-            });
+        match violation {
+            Some(violation) => self.add_finding(hunt, hunt.spec_of(number, trial)?, trial, violation, folder),
+            // Without a finding, only the first trial checks that runs repeat.
+            None if number == 0 && trial.ending() == Ending::Passed => {
+                let difference = repeat::difference(hunt.spec_of(number, trial)?, trial);
+                self.difference = self.difference.take().or(difference);
+            }
+            None => {}
         }
         Ok(())
     }
-}
 
-/// The result of a trial's second run.
-#[derive(Default)]
-struct Repeat {
-    violation: Option<Violation>,
-    difference: Option<Difference>,
-}
-
-/// Repeats a trial. A run that ends after a signal proves nothing.
-fn repeat(spec: RunSpec, trial: &Trial) -> Repeat {
-    let digest = trial.digest;
-    let repeat = interrupt::wait_for(move || {
-        let run =
-            testbed::run_spec_within(&spec, RunContext::default(), &mut interrupt::cancellation).ok()?;
-        if run.report.digest == digest {
-            return Some(Repeat { violation: run.ending.violation().cloned(), difference: None });
-        }
-        let difference = (!interrupt::is_requested()).then(|| Difference::of_spec(&spec));
-        Some(Repeat { violation: None, difference })
-    });
-    repeat.flatten().unwrap_or_default()
-}
-
-/// No seed repeats a trial with branches. So even an interrupted hunt needs a replay.
-fn replay(source: Source, spec: RunSpec, trial: &Trial) -> SavedRun {
-    let unrecorded = SavedRun::unrecorded(source.clone(), spec.clone(), trial.verdict.clone(), trial.digest);
-    interrupt::wait_for(move || SavedRun::record(source, spec)).unwrap_or(unrecorded)
+    fn add_finding(
+        &mut self,
+        hunt: &Hunt<'_>,
+        spec: RunSpec,
+        trial: &Trial,
+        violation: Violation,
+        folder: &ReplayFolder,
+    ) {
+        let recording = repeat::record(hunt.scenario().source(), &spec, trial);
+        self.difference = self.difference.take().or(recording.difference);
+        // To save time, a trial does not trace the keys or the message behind its violation. The recording does.
+        let explained = recording.violation.filter(|it| it.signature == violation.signature);
+        let mut kept = SavedReplays::default();
+        // Ignore a save error: the unsaved replay stays in `kept`, and the summary prints it.
+        let _ = folder.keep_recorded(&mut kept, trial.digest, || spec.clone(), |_| Some(recording.replay));
+        self.found.push(HuntFinding {
+            scenario: hunt.scenario().name(),
+            violation: explained.unwrap_or(violation),
+            run: self.runs,
+            simplest: spec.clone(),
+            spec,
+            failures: 1,
+            kept,
+        });
+    }
 }

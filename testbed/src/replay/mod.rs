@@ -104,15 +104,20 @@ impl SavedRun {
     }
 
     /// Carries out a run once more to make a replay of it.
-    pub fn record(scenario: Source, mut spec: RunSpec) -> Self {
+    pub fn record(scenario: Source, spec: RunSpec) -> Self {
+        Self::record_with_violation(scenario, spec).0
+    }
+
+    /// The same, with the whole violation of that run.
+    pub fn record_with_violation(scenario: Source, mut spec: RunSpec) -> (Self, Option<Violation>) {
         let recorder = Recorder::default();
         let run = registry::run_spec(&spec, RunContext::tracing(Some(recorder.sink())));
         // Only a real timer finds a busy loop, and a replay must not depend on one.
         if let Some(guests) = run.guests.as_ref().filter(|guests| guests.busy_loops != spec.busy_loops) {
             spec.busy_loops.clone_from(&guests.busy_loops);
-            return Self::record(scenario, spec);
+            return Self::record_with_violation(scenario, spec);
         }
-        Self::of_result(scenario, spec, &run, recorder.trail())
+        (Self::of_result(scenario, spec, &run, recorder.trail()), run.ending.violation().cloned())
     }
 
     /// The replay of a finished run, whose busy loops are all in `spec`.
