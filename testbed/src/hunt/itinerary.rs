@@ -61,12 +61,15 @@ impl UsualSteps {
     }
 }
 
+/// The most occurrences of each point in a run.
+type PointCounts = Arc<BTreeMap<Point, u64>>;
+
 /// The aims of one tour. A tour without any strikes everywhere.
 #[derive(Clone, Default)]
 pub(super) struct Itinerary {
-    /// Each has the highest chance of a strike at one occurrence.
-    aims: BTreeMap<Aim, f64>,
+    aims: BTreeSet<Aim>,
     usual: UsualSteps,
+    counts: PointCounts,
     /// Whether one of its steps has shown only after a fault.
     pub(super) needs_faults: bool,
     /// Whether it strikes only the nodes that return from its faults. It then has no aims.
@@ -76,13 +79,18 @@ pub(super) struct Itinerary {
 }
 
 impl Itinerary {
-    /// `None` if the tour leaves this aim alone.
+    /// The highest chance of a strike at one occurrence. `None` if the tour leaves this aim alone.
     pub(super) fn chance_max(&self, point: &Point, blow: Blow) -> Option<f64> {
         if self.aims.is_empty() && !self.is_pursuit {
-            Some(CHANCE_MAX)
-        } else {
-            self.aims.get(&self.usual.aim(point, blow)).copied()
+            return Some(CHANCE_MAX);
         }
+        if !self.aims.contains(&self.usual.aim(point, blow)) {
+            return None;
+        }
+        // The occurrences may come in one burst, whose middle must have its chance too.
+        let count = self.counts.get(point).copied().unwrap_or(1);
+        let rivals = (self.aims.len() as f64 / RARE_FACTOR as f64).max(1.0);
+        Some(CHANCE_MAX.min(1.5 / (count as f64 * rivals).sqrt()))
     }
 }
 
@@ -131,6 +139,7 @@ impl AimRecord {
 pub(super) struct AimBook {
     records: BTreeMap<Aim, AimRecord>,
     usual: UsualSteps,
+    counts: PointCounts,
     /// The calls of each service after whose errors it has gone on.
     handled: BTreeSet<(String, NodeStep)>,
     failovers: Vec<Duration>,
@@ -145,6 +154,8 @@ impl AimBook {
         if is_usual {
             Arc::make_mut(&mut self.usual.0).insert((family_of(point), point.after.clone()));
         }
+        let most = Arc::make_mut(&mut self.counts).entry(point.clone()).or_default();
+        *most = count.max(*most);
         for &(blow, promise) in blows {
             let aim = self.usual.aim(point, blow);
             // It may have come of this context alone, which only seemed to need faults. Any other context renews it.
@@ -177,7 +188,12 @@ impl AimBook {
     /// The aims that lag most behind their shares.
     pub(super) fn deal(&mut self, rng: &mut impl Rng) -> Itinerary {
         let failover = self.failovers.choose(rng).copied();
-        let mut itinerary = Itinerary { failover, usual: self.usual.clone(), ..Itinerary::default() };
+        let mut itinerary = Itinerary {
+            failover,
+            usual: self.usual.clone(),
+            counts: self.counts.clone(),
+            ..Itinerary::default()
+        };
         if self.is_of_cluster_with_files() && rng.random_bool(PURSUITS) {
             return Itinerary { is_pursuit: true, needs_faults: true, ..itinerary };
         }
@@ -205,12 +221,9 @@ impl AimBook {
         }
         let size = *SIZES.choose(rng).expect("the list of sizes is not empty");
         queue.truncate(if rarity == Rarity::Frequent { size } else { size * RARE_FACTOR });
-        let rivals = (queue.len() as f64 / RARE_FACTOR as f64).max(1.0);
         for (_, aim, record) in queue {
             record.turns += DEAL;
-            // The occurrences may come in one burst, whose middle must have its chance too.
-            let chance = CHANCE_MAX.min(1.5 / (record.count as f64 * rivals).sqrt());
-            itinerary.aims.insert(aim.clone(), chance);
+            itinerary.aims.insert(aim.clone());
             itinerary.needs_faults |= !aim.is_usual;
         }
         itinerary
@@ -259,6 +272,21 @@ mod tests {
                 && itinerary.chance_max(&usual, Blow::Kill).is_none()
         };
         assert!((0..10).map(|_| book.deal(rng)).any(is_for_rare));
+    }
+
+    #[test]
+    fn rare_request_has_a_higher_chance_than_a_frequent_one_of_its_step() {
+        let frequent = write_of("log");
+        let mut rare = frequent.clone();
+        rare.request = "append".to_owned();
+        let mut book = AimBook::default();
+        book.learn(&frequent, &[(Blow::Kill, 1.0)], 900, true);
+        book.learn(&rare, &[(Blow::Kill, 1.0)], 9, true);
+        let itinerary = book.deal(&mut ChaCha8Rng::seed_from_u64(0));
+        assert_eq!(
+            [&frequent, &rare].map(|point| itinerary.chance_max(point, Blow::Kill)),
+            [Some(0.05), Some(0.5)]
+        );
     }
 
     #[test]

@@ -24,6 +24,7 @@ mod budget;
 mod burst;
 mod census;
 mod corpus;
+mod countdown;
 mod draw;
 mod execution;
 mod itinerary;

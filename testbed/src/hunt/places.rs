@@ -19,8 +19,12 @@ use crate::planning::node_fault::NodeFault;
 use crate::scenario::fault::SwarmSpec;
 use crate::spec::{Exposure, RunSpec, StallPlaces};
 
-/// A trial tries this many places, each in its own part of the load.
+/// A trial tries this many places, one after another.
 const PLACES_PER_TRIAL: u32 = 4;
+/// A trial may go through its places several times, if each hold and its recovery still get this long.
+const PERIOD_MIN: Duration = Duration::from_millis(500);
+/// A slow system needs its whole period to recover, so some trials make only one pass.
+const PASSES: [u32; 3] = [1, 4, 4];
 /// The share of the holds that end before their kill.
 const RELEASES: f64 = 0.6;
 /// The time from such an end until the kill. The next periodic save would heal the damage.
@@ -54,7 +58,8 @@ impl LivePlaces {
     }
 
     fn index(&self, trial: usize, part: u32) -> Option<usize> {
-        (self.turn + trial * PLACES_PER_TRIAL as usize + part as usize).checked_rem(self.queue.len())
+        (self.turn + trial * PLACES_PER_TRIAL as usize + (part % PLACES_PER_TRIAL) as usize)
+            .checked_rem(self.queue.len())
     }
 
     /// Replaces a spec's swarm. `turn` counts such trials in the round.
@@ -70,8 +75,12 @@ impl LivePlaces {
         spec.settings.guest_cores.get_or_insert(CORES_FOR_STALLS);
         let mut nodes = Exposure::of(&spec).candidates(&swarm_name(Kind::StallKill), Kind::StallKill);
         nodes.retain(may_stall);
-        let period = spec.quiet_from.since(Time::ZERO) / (PLACES_PER_TRIAL + 1);
-        for part in 0..PLACES_PER_TRIAL {
+        let whole = spec.quiet_from.since(Time::ZERO);
+        let room = whole.div_duration_f64(PERIOD_MIN * PLACES_PER_TRIAL) as u32;
+        let passes = *PASSES.choose(rng).expect("the list of passes is not empty");
+        let parts = PLACES_PER_TRIAL * passes.min(room).max(1);
+        let period = whole / (parts + 1);
+        for part in 0..parts {
             let Some(&node) = nodes.choose(rng) else { break };
             // Until a place is known, the fault looks for one itself, and so reveals others.
             let places = self.index(turn, part).map(|index| StallPlaces::Held(self.queue[index].clone()));

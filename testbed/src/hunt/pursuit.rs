@@ -2,33 +2,28 @@
 //!
 //! It then cuts its log, takes a snapshot or adopts a term. Those are usual calls on usual files, so no aim tells them apart.
 
-use std::collections::BTreeSet;
 use std::ops::Range;
 
 use contract::{NodeId, Time};
-use rand::Rng;
 use run::coverage::{NodeStep, NodeTask, Occurrence, Point};
 
-/// A catch-up has about this many different steps. Replacing one file takes six.
-const STEPS_MAX: usize = 14;
+use super::countdown::Countdown;
 
 /// The wait for one step of a node that returns.
 #[derive(Clone)]
 pub(super) struct Pursuit {
     node: NodeId,
     span: Range<Time>,
-    /// The number of different steps that pass before the strike.
-    spared: usize,
-    seen: BTreeSet<Point>,
+    pub(super) countdown: Countdown,
 }
 
 impl Pursuit {
-    pub(super) fn new(node: NodeId, span: Range<Time>, rng: &mut impl Rng) -> Self {
-        Self { node, span, spared: rng.random_range(0..STEPS_MAX), seen: BTreeSet::new() }
+    pub(super) fn new(node: NodeId, span: Range<Time>, countdown: Countdown) -> Self {
+        Self { node, span, countdown }
     }
 
     pub(super) fn is_over(&self, now: Time) -> bool {
-        now >= self.span.end || self.seen.len() > self.spared
+        now >= self.span.end || self.countdown.has_met()
     }
 
     /// Whether this is the step to strike.
@@ -36,7 +31,7 @@ impl Pursuit {
         // The steps of a start are the same after any outage, and have their own aims.
         let is_catch_up = matches!(point.step, NodeStep::File(..)) && point.task != NodeTask::Recovery;
         let is_watched = occurrence.node == self.node && self.span.contains(&occurrence.at);
-        is_catch_up && is_watched && self.seen.insert(point.clone()) && self.seen.len() == self.spared + 1
+        is_catch_up && is_watched && self.countdown.meets(point)
     }
 }
 
@@ -48,8 +43,7 @@ mod tests {
 
     #[test]
     fn only_new_steps_of_the_node_count_once_it_is_back() {
-        let mut pursuit =
-            Pursuit { node: NodeId(1), span: Time(10)..Time(20), spared: 1, seen: BTreeSet::new() };
+        let mut pursuit = Pursuit::new(NodeId(1), Time(10)..Time(20), Countdown::new(1));
         let mut meets = |node: u16, nanos, task: &str, file: &str| {
             let point =
                 json!({ "service": "", "task": task, "step": { "File": ["write", file] }, "request": "" });

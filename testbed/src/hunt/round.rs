@@ -15,12 +15,12 @@ use crate::report::PropertyKind;
 const ROUND: Range<u64> = 16..8192;
 
 /// The weights by which Linux programs divide their events. A kind that cannot help gets none.
-const WHOLE: f64 = 1.5;
+const WHOLE: f64 = 2.0;
 const STRIKES: f64 = 1.5;
 const TOURS: f64 = 6.0;
 const LONG_BRANCHES: f64 = 1.0;
 const SHORT_BRANCHES: f64 = 2.0;
-const PLACES: f64 = 1.0;
+const PLACES: f64 = 1.5;
 
 /// What is known of a trial before its own draws.
 pub(super) enum TrialPlan {

@@ -1,7 +1,9 @@
-//! Faults that a tour repeats at its own pace, without an aim.
+//! Faults that a tour repeats at its own pace, whatever its aims.
 //!
 //! They lead to the steps of recoveries, elections and catch-ups, which the tour can then strike. A tour keeps to one
 //! kind. Many bugs of clusters need several quick changes of the leader, and no restart in between.
+//!
+//! A stir that is due waits a little for a step of its node, so that it tests that step too.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

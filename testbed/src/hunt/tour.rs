@@ -17,6 +17,7 @@ use rand_chacha::ChaCha8Rng;
 use run::coverage::{NodeStep, NodeTask, Occurrence, Point, StepGuide};
 
 use super::blow::{Blow, BlowPlanner, length};
+use super::countdown::{Countdown, CountdownRange};
 use super::itinerary::Itinerary;
 use super::pursuit::Pursuit;
 use super::sites::{Family, family_of};
@@ -150,8 +151,12 @@ pub(super) struct Tour {
     has_long_outages: bool,
     /// With the time of the next one.
     stir: Option<(Stir, Time)>,
+    /// It chooses the step at which the next stir begins.
+    ambush: Option<Countdown>,
+    ambush_range: CountdownRange,
     is_relay: bool,
     pursuits: Vec<Pursuit>,
+    pursuit_range: CountdownRange,
     leaders: LeaderWatch,
     /// The ends of the faults in force.
     ends: Vec<Time>,
@@ -205,8 +210,11 @@ impl Tour {
             unprobed: None,
             has_long_outages,
             stir,
+            ambush: None,
+            ambush_range: CountdownRange::default(),
             is_relay,
             pursuits: Vec::new(),
+            pursuit_range: CountdownRange::default(),
             leaders: LeaderWatch::default(),
             ends,
             counts: BTreeMap::new(),
@@ -249,15 +257,18 @@ impl Tour {
         } else if has_room
             && let Some((stir, due)) = self.stir
             && now >= due
+            && let Some(at) = self.start_of_stir(stir, due, point, occurrence)
         {
-            self.add_stir(stir, occurrence.node, now);
+            self.add_stir(stir, occurrence.node, at);
         }
         self.planner.spec.schedule[known..].to_vec()
     }
 
     /// The blow for a step that a pursuit has waited for.
     fn pursue(&mut self, point: &Point, occurrence: &Occurrence) -> Option<Blow> {
-        self.pursuits.retain(|pursuit| !pursuit.is_over(occurrence.at));
+        for pursuit in self.pursuits.extract_if(.., |pursuit| pursuit.is_over(occurrence.at)) {
+            self.pursuit_range.learn(&pursuit.countdown);
+        }
         if !self.pursuits.iter_mut().any(|pursuit| pursuit.meets(point, occurrence)) {
             return None;
         }
@@ -291,12 +302,34 @@ impl Tour {
         self.rng.random_bool(chance.min(most)).then_some(blow)
     }
 
-    fn add_stir(&mut self, stir: Stir, node: NodeId, now: Time) {
-        // The step that is due now would otherwise be struck each time.
-        let at = match self.stir {
-            Some((_, due)) if self.is_relay => now.max(due + self.pace / 4),
-            _ => now + spread(self.pace / 16, self.pace / 2, &mut self.rng),
+    /// `None` while the stir still waits for its step.
+    fn start_of_stir(
+        &mut self,
+        stir: Stir,
+        due: Time,
+        point: &Point,
+        occurrence: &Occurrence,
+    ) -> Option<Time> {
+        let Occurrence { at: now, node, .. } = *occurrence;
+        if self.is_relay {
+            return Some(now.max(due + self.pace / 4));
+        }
+        let ambush = self.ambush.get_or_insert_with(|| self.ambush_range.draw(&mut self.rng));
+        let is_victim = stir.absentee(&self.planner, node, &self.leaders).is_none_or(|it| it == node);
+        let at = if is_victim && ambush.meets(point) {
+            now
+        } else if now >= due + self.pace {
+            // The first step after the wait would otherwise be struck each time.
+            now + spread(self.pace / 64, self.pace / 8, &mut self.rng)
+        } else {
+            return None;
         };
+        self.ambush_range.learn(ambush);
+        self.ambush = None;
+        Some(at)
+    }
+
+    fn add_stir(&mut self, stir: Stir, node: NodeId, at: Time) {
         let lasts = self.outage();
         let Some(action) = stir.action(&self.planner, node, &self.leaders, lasts, &mut self.rng) else {
             return;
@@ -306,7 +339,8 @@ impl Tour {
         if self.itinerary.is_pursuit
             && let Some(absentee) = absentee
         {
-            self.pursuits.push(Pursuit::new(absentee, end..end + self.pace, &mut self.rng));
+            let countdown = self.pursuit_range.draw(&mut self.rng);
+            self.pursuits.push(Pursuit::new(absentee, end..end + self.pace, countdown));
         }
         if matches!(stir, Stir::Failover(_)) {
             self.leaders.note_failover(at, end);
