@@ -8,7 +8,8 @@ JARS = Path(os.environ["SHELF"]) / "usr/share/java"
 NETTY = [f"netty-{part}" for part in ["handler", "common", "buffer", "transport", "codec"]]
 # Debian's manifests name the host's jars, which Java searches right after the jar that names them (JAR File
 # Specification, "Class-Path Attribute"). So each jar follows those that it needs.
-NAMES = ["slf4j-api", "slf4j-simple", "metrics-core", "snappy-java", "commons-io", *NETTY, "zookeeper-jute", "zookeeper"]
+LIBRARIES = ["slf4j-api", "slf4j-simple", "metrics-core", "snappy-java", "commons-io", *NETTY]
+NAMES = [*LIBRARIES, "zookeeper-jute", "zookeeper"]
 # These flags spare threads, compiling and system calls.
 FLAGS = ["-XX:+UseSerialGC", "-XX:-UsePerfData", "-XX:TieredStopAtLevel=1", "-Xmx256m"]
 FLAGS += ["-XX:CompileThresholdScaling=10", "-XX:+UnlockDiagnosticVMOptions", "-XX:-BytecodeVerificationRemote"]
