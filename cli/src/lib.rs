@@ -5,6 +5,7 @@
 
 mod args;
 mod basis;
+mod calendar;
 mod cause;
 mod changes;
 mod commands;

@@ -19,6 +19,7 @@ use testbed::scenario::Scenario;
 use super::hunt::{self, HuntArgs, TestOptions};
 use super::sweep::args::{MAX_FAILURES, RunSelectionArgs, junit, option};
 use crate::args::{JOBS_MAX, LimitArgs};
+use crate::calendar;
 use crate::changes::ScenarioChanges;
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -78,6 +79,14 @@ impl TestArgs {
         self.time.or(self.runs.is_none().then_some(TIME))
     }
 
+    /// A project's tests expect the present, as for its certificates. The command that repeats the call keeps the date.
+    fn date_suite(&mut self) {
+        let is_given = self.changes.set.iter().any(|change| change.starts_with("clock.start"));
+        if self.scenarios.is_empty() && !is_given {
+            self.changes.set.insert(0, format!("clock.start={}", calendar::tomorrow()));
+        }
+    }
+
     /// The command that repeats the call, without its `--runs` and its suite.
     fn words(&self, seed: u64) -> Vec<String> {
         let mut words = vec![myself(), "test".to_owned()];
@@ -89,11 +98,12 @@ impl TestArgs {
     }
 }
 
-pub(crate) fn run(args: TestArgs, term: &Terminal) -> Result<Exit, Problem> {
+pub(crate) fn run(mut args: TestArgs, term: &Terminal) -> Result<Exit, Problem> {
     let junit = args.junit.clone().unwrap_or_else(|| args.out.join("junit.xml"));
     // The standard library seeds each hasher from the operating system.
     let seed = args.seed.unwrap_or_else(|| RandomState::new().hash_one(()) % 1_000_000);
     if !args.command.is_empty() {
+        args.date_suite();
         return suite::run(&args, seed, &junit, term);
     }
     let paths = if args.scenarios.is_empty() { project::scenario_files()? } else { args.scenarios.clone() };

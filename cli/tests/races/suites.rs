@@ -70,6 +70,17 @@ fn suite_without_a_test_that_ran_is_no_pass() {
     has(&dir.line("test -- go test").exits(2).err, &["tally_test.go:2", "could not be built"]);
 }
 
+#[test]
+fn suite_starts_after_the_hosts_date_unless_it_is_given_one() {
+    let Some(dir) = dir("suite-date", &[]) else { return };
+    dir.write("later.sh", "[ $(date +%s) -gt $(cat now) ]");
+    let now = std::process::Command::new("date").arg("+%s").output().expect("`date` should start");
+    dir.write("now", now.stdout);
+    has(&dir.line("test --runs 3 -- sh later.sh").exits(0).out, &["--set clock.start=2"]);
+    let dated = dir.line("test --runs 3 --set clock.start=2024-01-01 -- sh later.sh").exits(1);
+    assert_eq!(dated.out.matches("clock.start").count(), 1, "{}", dated.out);
+}
+
 const RUST_TESTS: &str = "use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 #[test]

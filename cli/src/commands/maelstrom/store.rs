@@ -5,9 +5,9 @@ use std::{fs, io};
 
 use testbed::checker::formats::edn;
 use testbed::{RunResult, RunSpec};
-use time::OffsetDateTime;
 
 use super::results;
+use crate::calendar;
 use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};
 use crate::text::one_line;
@@ -21,9 +21,8 @@ pub(super) struct Store {
 }
 
 /// The time as Jepsen names its folders.
-#[expect(clippy::disallowed_types, reason = "the clock only names a folder")]
 fn now() -> String {
-    let now = OffsetDateTime::UNIX_EPOCH + std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    let now = calendar::now();
     let ((year, month, day), (hour, minute, second, millis)) = (now.to_calendar_date(), now.to_hms_milli());
     format!("{year}{:02}{day:02}T{hour:02}{minute:02}{second:02}.{millis:03}Z", u8::from(month))
 }

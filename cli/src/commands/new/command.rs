@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Component, Path, PathBuf};
 
 use testbed::scenario::Scenario;
-use time::OffsetDateTime;
 
+use crate::calendar::tomorrow;
 use crate::exit::Exit;
 use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};
@@ -50,14 +50,6 @@ pub(super) fn run(folder: &Path, command: &str, term: &Terminal) -> Result<Exit,
         ),
     );
     Ok(Exit::Holds)
-}
-
-/// At its midnight in UTC, each certificate that exists now has begun to be valid.
-#[expect(clippy::disallowed_types, reason = "the scenario keeps the date, so its runs repeat")]
-fn tomorrow() -> String {
-    let now = OffsetDateTime::UNIX_EPOCH + std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    let (year, month, day) = (now + time::Duration::DAY).to_calendar_date();
-    format!("{year}-{:02}-{day:02}", u8::from(month))
 }
 
 /// The user wrote the paths of files for the current folder, but a scenario's start at its own.
