@@ -6,6 +6,19 @@
 //!
 //! A count of starts would not do, because a restored node catches up by restarting. So each start has a random id. A
 //! backup of a running node has the right id, so the next start also records where the journal ended.
+//!
+//! # Limits
+//!
+//! A restore goes undetected if no running peer remembers the node's newer state. Detection has further limits:
+//!
+//! - A starting node waits only 300 ms for a peer to object.
+//! - A cluster of one node has no peer to notice a restore.
+//! - Restoring a very recent backup can go unnoticed, because the file `PEERS` is updated only when messages arrive.
+//!   `PEERS` can also be out of date after a power loss, by up to a second.
+//! - If a node restarts 1 000 times while a peer is out of contact, that peer can no longer detect a restore.
+//! - A peer running Seedbed 0.2.0 detects a wiped node, but not a restored one.
+//! - At its first start after an upgrade from 0.2.0, a node notices only the loss of `NODE`, `STATE`, the whole journal
+//!   or the whole store.
 
 use serde::{Deserialize, Serialize};
 

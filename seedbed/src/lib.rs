@@ -137,6 +137,35 @@
 //! In your crate's tests, put `#[seedbed::test(nodes = 1, seeds = 0..10)]` on a function that takes the [`Testbed`].
 //! The examples `mapreduce` and `sort` are complete programs with disks and connections.
 //!
+//! To run MapReduce in a checkout of the repository, start
+//! `cargo run --release -p seedbed --features examples --example mapreduce` with the arguments
+//! `run quickstart --set cluster.program=mapreduce --set check.liveness.operations=1`.
+//!
+//! ## Upgrades
+//!
+//! To test upgrades, register one or more later server versions, as in `bed.servers_of("v2", v2)`. All nodes start with
+//! the first version. The fault `upgrade` restarts a node with the next version and the same disk. If the node already
+//! runs the newest version, the fault rolls it back to the first.
+//!
+//! ## Operator requests
+//!
+//! The faults `campaign`, `transfer`, `reconfigure` and `compact` imitate a human operator. They ask a node to start an
+//! election, transfer leadership, change the membership or compact its log. Your server receives each request from
+//! `node.operator().await`. Call `control()` to read it, and `done()` when you have carried it out. Drop it to refuse
+//! it.
+//!
+//! ## Tasks that spin
+//!
+//! If a task keeps simulated time from advancing for 20 real seconds, the test process prints the seed and the node,
+//! and exits with code 3. `SEEDBED_SPIN_SECONDS` changes this limit; `--timeout` does not.
+//!
+//! ## Limits on tokio
+//!
+//! - Clock faults affect `SystemTime` and `Node::clock`, but neither `tokio::time` nor `Instant`.
+//! - Timers have millisecond resolution, and fire up to 2 ms late. Pausing a node does not stop its timers.
+//! - When a task yields, all messages due in the current millisecond might be delivered before the task resumes.
+//! - A crash stops tasks started by `tokio::spawn`, but their destructors run only when the run ends.
+//!
 //! # Judge a history
 //!
 //! ```

@@ -46,6 +46,9 @@ pub struct Trial {
 impl Trial {
     /// The defaults are three nodes, three clients, ten simulated seconds, a hundred seeds, and a swarm of faults that
     /// a majority survives. `name` is the test's full path, which a failure uses to print the command that reruns it.
+    ///
+    /// The default workload sends 100 operations a second to three keys. Transactions must be strictly serializable.
+    /// Shrinking stops after 10 s.
     pub fn new(name: &'static str) -> Self {
         Self {
             name,

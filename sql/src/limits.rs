@@ -1,4 +1,18 @@
-//! The limits of a statement. `docs/guides/sql.md` lists them too.
+//! The limits of a statement. The table also has those that are set elsewhere.
+//!
+//! | Limit | Value | SQLSTATE |
+//! |---|---|---|
+//! | a statement; a client's message, which ends the connection | 4 MiB; 8 MiB | 54000 |
+//! | nesting; tables and views of a statement | 200; 200 | 54001 |
+//! | columns; a name | 1 600; 63 bytes | 54000; 42622 |
+//! | a key; a row; the writes of a transaction | 4 KiB; 512 KiB; 128 MiB | 54000 |
+//! | digits of a `numeric`, on each side of its point | 1 000 | 54000 |
+//! | years | 1 to 9999 | 0A000 |
+//! | levels of `ON UPDATE CASCADE` | 200 | 54001 |
+//! | a text that a function makes | 1 MiB | 54000 |
+//! | rows that a statement sorts, groups, writes or returns | 512 MiB | 53200 |
+//! | prepared statements of a connection; portals of a transaction | 16 MiB; 16 | 54000 |
+//! | time of a transaction | 2 minutes on a cluster, an hour in a folder | 57014 |
 
 /// The longest statement.
 pub const STATEMENT_BYTES_MAX: usize = 4 << 20;

@@ -1,4 +1,7 @@
 //! The settings of a session, with `SET` and `SHOW`. Their names are from PostgreSQL's manual, "Server Configuration".
+//!
+//! `SET` accepts the settings used by `pg_dump` and client libraries. It rejects values that would change the
+//! database's behaviour, such as a time zone other than UTC.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

@@ -1,4 +1,6 @@
 //! A server's settings, and the checks that need neither a file nor a socket.
+//!
+//! An address is an IP address or `localhost`, with a port. A node that listens on `0.0.0.0` also needs `--id`.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

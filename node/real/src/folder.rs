@@ -1,4 +1,17 @@
 //! Checks a server's folder before anything in it changes.
+//!
+//! A node does not start if its folder lacks an essential file, has changed since a clean stop, or has a damaged or
+//! truncated journal (write-ahead log). Nor does it start if its engine has lost entries that the journal has dropped.
+//! It names the cause. There are three exceptions:
+//!
+//! - Without the file `PEERS`, the node starts with a warning, but has forgotten how far its peers' journals had
+//!   advanced.
+//! - Damage inside a table or page stops the node only at the first read of that data.
+//! - After a crash, damage in the last write looks like a torn write, so the node discards it.
+//!
+//! If a peer notices that a node's folder is new or an older copy, the peer refuses that node. The refused node stops
+//! voting, answers requests with the error `REFUSED`, and shows `refused` in `INFO`. It saves the reason in a file,
+//! also named `REFUSED`, and cannot restart while that file exists.
 
 use std::collections::BTreeSet;
 use std::path::Path;

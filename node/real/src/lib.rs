@@ -16,6 +16,23 @@
 //! Reading order: `config`, `identity`, `folder`, `seal`, `journal_loss`, `serve`, `replica`, `local_node`, `env`; then `wire`, `handshake`,
 //! `peer_stamps`, `links`, `peers` and `inbox`; then `clients`, `redis`, `members`, `sharded` and `postgres`.
 //! [`Store`] uses an engine without a server, and [`LocalDatabase`] runs transactions on one.
+//!
+//! # Limits
+//!
+//! | What | Limit | Beyond it |
+//! |---|---|---|
+//! | nodes | 9 at a time, and 63 over the cluster's lifetime | refused |
+//! | key; value | 4 000 bytes; 1 MiB, or 500 KiB if sharded | an error, and no effect |
+//! | reply | 4 MiB | an error, and no effect |
+//! | request | 4 MiB and 16 384 arguments | an error, and the connection closes |
+//! | clients of a node | `--max-clients`, 10 000 | an error; peers can still connect |
+//! | requests in flight at a node | 1 024 | clients wait |
+//! | requests over 4 KiB | 32 MiB together | clients wait; each request then has 10 s to arrive |
+//! | unread replies over 4 KiB | 64 MiB together | the slowest client is dropped |
+//! | unsent bytes for a peer | 64 MiB | the connection is reopened |
+//!
+//! - The requests of one connection run one after the other, so pipelining gains little.
+//! - A slow disk read delays heartbeats, because reads do not run on background threads.
 
 mod clients;
 mod config;

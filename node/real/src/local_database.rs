@@ -1,4 +1,7 @@
 //! Transactions on an engine in a folder, without a server.
+//!
+//! The database refuses to start if its files no longer match their seal. A crash leaves no seal. The database then
+//! discards a torn write at the end of a log, with a warning.
 
 use std::ops::RangeInclusive;
 use std::path::Path;

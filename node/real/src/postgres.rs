@@ -1,4 +1,6 @@
 //! Serves a client of PostgreSQL's protocol.
+//!
+//! A SQL server still accepts Redis commands, but only to inspect the cluster and change its members.
 
 use std::io;
 use std::time::UNIX_EPOCH;

@@ -1,4 +1,7 @@
 //! Runs a server: checks its settings, recovers, serves and stops.
+//!
+//! On SIGTERM or Ctrl-C, a node gives requests in flight up to a second to finish. If the node is the leader, it then
+//! hands the leadership to a peer.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::net::SocketAddr;

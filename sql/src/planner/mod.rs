@@ -2,6 +2,10 @@
 //!
 //! It carries conditions down the tree as far as they stay true. Joins use them to choose an order (`joins.rs`), and
 //! scans to choose an index (`access.rs`). The simplest ones go on to the regions (`push_down.rs`).
+//!
+//! `EXPLAIN` shows a query's plan and its bytecode. The planner does not push comparisons of `numeric` values down to
+//! the store. `SET enable_indexscan = off` forces full table scans, and `SET enable_planner = off` runs a query as
+//! written.
 
 mod access;
 mod explain;

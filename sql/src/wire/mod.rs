@@ -2,6 +2,8 @@
 //!
 //! A [`Connection`] has no socket: its owner passes bytes in and out. This file has the flow of messages.
 //! `extended.rs` has prepared statements, and `copy.rs` the rows of `COPY`.
+//!
+//! A client cannot cancel a statement. In `psql`, `\d` fails because there is no `pg_catalog`.
 
 mod client;
 mod copy;

@@ -17,6 +17,26 @@
 //!
 //! Implement [`contract::Replica`] instead for membership changes, logs that are not chains, answers without a service,
 //! or requests that must wait before they enter the log.
+//!
+//! A `Protocol` calls methods for its I/O, whereas a `Replica` emits *effects*. An effect is an instruction to Seedbed,
+//! such as "send this message".
+//!
+//! | Your library wants to | `Protocol` calls | `Replica` emits |
+//! |---|---|---|
+//! | store term and vote | `out.save` | `Persist`; keep its token |
+//! | append or overwrite entries | `out.append` | `Persist`, one record per entry |
+//! | send a vote or acknowledgement | `out.send` | `Send`, with the `Persist` token as `after` |
+//! | send a leader's entries | `out.send_at_once` | `Send`, without `after` |
+//! | apply entries | `out.commit` | `Commit` |
+//! | set a timer | `out.set_timer` | `SetTimer` |
+//! | answer a proposal | nothing; return its log position | `Proposed` or `Reject` |
+//! | serve a read | `out.confirm_read`, `out.serve_read` | `ReadAt` |
+//! | transfer a snapshot | `out.send_snapshot` | `ReadChunk`; `Stage`, then `Install` |
+//! | compact the log | nothing | `Purge`, up to the last durably applied entry |
+//! | load the log | `out.log` | nothing; call `Recovered::log` |
+//!
+//! The template's `Options` show how to follow `cluster.suspect-after`. `seedbed/tests/chain.rs` serves reads at a
+//! chain's tail.
 
 mod adapted;
 mod adapter_state;

@@ -4,6 +4,8 @@
 //! twice. A new or lagging node cannot read the store before it knows its peers. So nodes also pass the latest
 //! directory to each other, and keep it in `NODE`. The leader changes the protocol's membership to match it. In a sharded
 //! store the scheduler does that for each group.
+//!
+//! A server that is added but never started remains a member. Remove it with `seedbed cluster remove NODE`.
 
 mod directory;
 mod join;

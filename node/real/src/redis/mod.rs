@@ -1,5 +1,19 @@
 //! Redis's commands, each as one atomic list of operations. Replies and errors follow Redis 7, and `IFEQ` follows
 //! Valkey 8.1.
+//!
+//! | Requests | Notes |
+//! |---|---|
+//! | `GET`, `MGET`, `EXISTS`, `STRLEN` | |
+//! | `SET`, `MSET`, `SETNX`, `GETSET`, `APPEND`, `DEL` | `SET` takes `NX` and `GET`, but not `XX` |
+//! | `SET key new IFEQ old` | compare-and-set; replies nil unless the value was `old` |
+//! | `SCAN` | takes `MATCH`, `COUNT` and `TYPE`; keys come in order, and each page is atomic |
+//! | `CLUSTER ADD address` | adds a member; a further argument names the member that it replaces |
+//! | `CLUSTER REMOVE node` | removes a member |
+//! | `CLUSTER MEMBERS` | lists the members as JSON |
+//! | `CLUSTER REGIONS` | lists each region as JSON: its first key, group, bytes and servers |
+//! | `PING`, `ECHO`, `INFO`, `HELLO`, `SELECT 0`, `QUIT` | `HELLO 3` selects RESP3 |
+//!
+//! A `SCAN` cursor works only on the node that issued it. `MULTI` is not supported.
 
 mod cluster;
 mod glob;

@@ -5,6 +5,16 @@
 //! ```
 //!
 //! The scheduler's leader also splits regions and collects garbage (`upkeep`).
+//!
+//! # Running the store
+//!
+//! - A request needs a quorum of the scheduler's replicas, and a quorum in each region that the request touches.
+//! - If a server is down for 10 seconds, its replicas move to other servers.
+//! - After `seedbed cluster add`, the scheduler moves replicas to the new server. `remove` and `replace` finish once
+//!   the old server holds no replica.
+//! - Each region is a replica group with its own leader, as is the scheduler. `seedbed cluster` and `INFO` show only
+//!   the scheduler's leader. `INFO` also counts the node's groups (`replicas`), and those that it leads (`leading`).
+//! - `--region-size` can be 1 KiB to 16 MiB.
 
 mod command;
 mod transport;

@@ -5,6 +5,29 @@
 //! ```
 //!
 //! A server shares its node's address, clock and crashes. So a crash ends its transactions and index builds at any step.
+//!
+//! Initially, all tables are in one region. Placement spreads the tables over several regions. So do the scenario's
+//! keys `transactions.split-above` and `transactions.balance-every`, if both are set. Two keys do not work with SQL:
+//! `transactions.move-every` is rejected, and `transactions.leave` is ignored.
+//!
+//! # Workloads
+//!
+//! | Workload | Tables | Further checks |
+//! |---|---|---|
+//! | `list-append`, `write-skew`, `long-fork` | `lists` | |
+//! | `rw-register` | `registers` | |
+//! | `bank` | `accounts` | `bank` |
+//! | `predicate` | `items` | |
+//! | `index` | `entries` | `index`, `unique` |
+//! | `constraints` | `things` | `statement` |
+//! | `foreign-keys` | `parents`, `children`, `pets` | `foreign-key`, `unique` |
+//! | `schema-changes` | `altered`, `twin`, `owners`, `changes` | `schema-change` |
+//! | `hermitage` | `cases` | |
+//!
+//! Clients append with `INSERT … ON CONFLICT`. The workload `constraints` runs at `REPEATABLE READ` or stronger. If a
+//! server becomes unavailable, the client tries the next node. The outcome is unknown if `COMMIT` was sent.
+//!
+//! The workload `predicate` selects four lists at a time. New keys appear twice a second, so phantoms keep occurring.
 
 mod client;
 mod server;
