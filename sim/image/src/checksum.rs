@@ -1,4 +1,7 @@
 //! Notices damage to the contents in the cache. A CRC-32 is enough for accidents, and hardly slows unpacking.
+//!
+//! An image's files are checked again after a failed run. Version 0.4.0 cached no checksums, so only the sizes of its
+//! files can be checked.
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};

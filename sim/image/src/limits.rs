@@ -1,4 +1,6 @@
 //! The limits on archives and images. Each is checked before the work that it bounds.
+//!
+//! Unpacking needs more memory the more files an image has.
 
 use crate::error::Flaw;
 

@@ -1,4 +1,6 @@
 //! The files of an archive by their names, from a folder or a tar file.
+//!
+//! An archive that is compressed as a whole is decompressed into `TMPDIR` at each use.
 
 use std::collections::BTreeMap;
 use std::fs::File;

@@ -1,4 +1,7 @@
 //! A machine whose files are those of an image.
+//!
+//! Root has Docker's usual capabilities, so `chown`, `chroot`, `gosu` and `setpriv` work. Any process may signal any
+//! other. The process with the id 1 inherits orphans. A stop signals that process alone, and its end kills all others.
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,6 @@
 //! Reads `extra_hosts` (compose-go, `types/hostList.go`).
+//!
+//! `host-gateway` and IPv6 addresses are left out.
 
 use std::collections::BTreeSet;
 use std::net::{IpAddr, Ipv4Addr};

@@ -1,4 +1,7 @@
 //! Reads `network_mode` (Compose Specification, "network_mode"), and finds the owner of each shared network.
+//!
+//! Services with `host` share an address, but no host is simulated. A service with `service:NAME` has that service's
+//! host name. Unlike in Docker, its own name resolves too.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,6 @@
 //! Notes which functions run. A machine watches only those that no earlier run has reached.
+//!
+//! Standard libraries are left out. So are the unused functions that the linker of Go or Rust has removed.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

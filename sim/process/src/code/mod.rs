@@ -18,6 +18,9 @@
 //!
 //! Java and Python have points in their bytecode too. `runtime.rs` equips those programs as they start. Their runtimes
 //! then stop threads for us (`java/`, `python.rs`). That takes system calls, so each such point affects the run.
+//!
+//! Each process needs its own breakpoints, so stalls cost more in a server such as PostgreSQL. Tracing slows a Python
+//! program once it has a second thread.
 
 mod copies;
 mod coverage;

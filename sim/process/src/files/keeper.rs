@@ -2,6 +2,8 @@
 //!
 //! The keeper's calls take the disk's time, and its power losses take unsynced writes. All other machines are *visitors*.
 //! They see the keeper's page cache at once, even while the keeper is down, and their own changes are durable at once.
+//!
+//! A visitor's write can still meet the errors of the keeper's disk.
 
 use std::cell::{Cell, RefCell};
 use std::path::Path;

@@ -1,4 +1,7 @@
 //! The volumes of a machine, and their places in its tree.
+//!
+//! Unlike on Linux, a program cannot rename a folder that contains a mount point. If one machine renames a shared
+//! folder, other machines that have it open or mounted see it as deleted.
 
 use std::cell::Cell;
 use std::path::{Path, PathBuf};

@@ -2,6 +2,9 @@
 //!
 //! Programs also reach for files above their own, and many drop `..` from a path before they use it. So the four folders
 //! above [`HERE`] stand for the four folders above the project.
+//!
+//! To keep runs the same in every copy of a project, its files have a fixed timestamp, and the mode 755 or 644. Files
+//! below `lib/python*` are exempt, because Python's bytecode cache depends on timestamps.
 
 use std::path::{Component, Path, PathBuf};
 

@@ -5,6 +5,8 @@
 //! | guard | before the first write of a key since a node stopped, started or took the lead | a loss that the write would hide |
 //! | visit | soon after a restart or a failover, through that node | a loss at a node that all clients have left |
 //! | final | after the load, through every node | a loss that no drawn read has met |
+//!
+//! If a guard fails, the client drops the write. A visit has up to four attempts.
 
 use std::collections::VecDeque;
 use std::time::Duration;

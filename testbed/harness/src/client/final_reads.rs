@@ -2,6 +2,11 @@
 //!
 //! A node may be recovering, serve only some keys, or serve none. So the reads go in rounds over the nodes, and a failed
 //! read waits for the next round.
+//!
+//! If the other nodes have answered for every key, a silent node gives only a warning. A key that no node has served
+//! makes the run inconclusive. Under models weaker than `stale-bounded`, a client reads through only one node, because
+//! switching nodes could cause a false violation. A write-only workload is not read back, because its system may not
+//! support reads.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,6 +1,8 @@
 //! Tells whether the clients of a run without a violation have tested what its scenario says.
 //!
 //! [`Basis`](crate::report::Basis) judges the checks, the services and the faults of Linux programs.
+//!
+//! A run may pass without an acknowledged write only if it has expectations, and no Linux programs.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,11 @@
 //! Gives each node of a run its image and its volumes.
+//!
+//! A volume is shared if it has several mounts, and one of them is writable. A file of the host that is mounted by
+//! itself is never shared: each machine gets a copy. A `host` volume belongs to user 1000, and a missing path becomes
+//! an empty folder.
+//!
+//! File locks, memory mappings and Unix sockets work between the machines of a shared volume. A crash releases a
+//! machine's locks.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -1,4 +1,7 @@
 //! The life of a node between two crashes: its files, its set-up and its processes.
+//!
+//! A node's `files` are written before its set-up. Those in memory, as in `/tmp`, `/run` and `/dev/shm`, are written at
+//! each start. Outside a container their mode is 600, or 700 if they start with `#!`.
 
 use std::io;
 use std::path::Path;

@@ -1,4 +1,7 @@
 //! The lines that guests print: their record, and their meaning.
+//!
+//! A line is checked at its newline, or when its program exits. A Maelstrom node never gets a terminal. Through a pipe,
+//! a line may wait until the program flushes its buffer.
 
 use std::borrow::Cow;
 use std::cell::{Cell, RefCell};

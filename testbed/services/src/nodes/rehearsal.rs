@@ -2,6 +2,15 @@
 //!
 //! Such a *rehearsal* has one machine, a fixed seed and no fault. A run then waits as long as the rehearsal took, repeats
 //! its output, and takes its files. A set-up that does more than write files, or that fails, runs within each run instead.
+//!
+//! Runs share a set-up only if their program, `cluster.options` and disk settings are equal. Traces omit its system
+//! calls. A set-up is never shared if it:
+//!
+//! - fails, or lasts over 60 simulated seconds;
+//! - sends data to another machine, listens on an address beyond the loopback, or has a shared volume;
+//! - leaves a process or a System V IPC object behind;
+//! - reports to Antithesis's SDK;
+//! - runs after a `wipe` fault has erased the disk.
 
 use std::cell::RefCell;
 use std::rc::Rc;

@@ -1,6 +1,13 @@
 //! Signs of a failure that nothing has turned into an exit status: lines of output, and child processes that fail.
 //!
 //! These are guesses, so they give only warnings.
+//!
+//! The signs of an overlooked failure are:
+//!
+//! - A script of the test drops the result of a comparison or a task.
+//! - A passing command prints a failure or writes one to a file, a thread dies, or a child process fails.
+//! - In calm times, a server gives errors of HTTP or Redis or no answer, or the load keeps printing errors. Those times
+//!   begin 2 s after the last fault, or after the length of the longest outage.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;

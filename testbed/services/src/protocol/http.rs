@@ -1,4 +1,7 @@
 //! Operations as HTTP/1.1 requests (RFC 9112), from the scenario's templates.
+//!
+//! A key is missing if the status is 404, or if the response has nothing at the JSON path `result`. The statuses 409
+//! and 412 mean that a `cas` did not swap. After any other error, the outcome is unknown.
 
 use std::rc::Rc;
 

@@ -2,6 +2,9 @@
 //!
 //! A client's own command reads them, or else the node's. The node then gets them through a relay on its machine, so the
 //! network lies between clients and the node as usual.
+//!
+//! A client stays with one node until an operation fails. The placeholders of its command describe the node that it
+//! should try first. A command that times out or exits is started again.
 
 use std::cell::RefCell;
 use std::num::NonZeroU32;

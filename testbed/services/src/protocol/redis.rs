@@ -1,4 +1,7 @@
 //! Operations as Redis commands, in RESP 2 (Redis's "Serialization protocol specification").
+//!
+//! The client performs `get`, `put`, `append` and `delete`. If the workload's `mix` lists `cas`, it performs that with
+//! `WATCH`. After a `MOVED` redirect, it switches to the new host, but keeps its port.
 
 use std::rc::Rc;
 

@@ -1,6 +1,12 @@
 //! Starts a run again when it meets a busy loop, so that other threads can run in that loop.
 //!
 //! A run also starts again if it has failed because a program saw our breakpoints. It then gets none.
+//!
+//! That check repeats each failed run without breakpoints, which doubles its cost.
+//!
+//! A run can get past at most eight different busy loops, and past none that lies wholly in JIT-generated code. A
+//! thread may spin for 5 simulated seconds, and the run then ends as "not finished". A replay records its loops, so it
+//! need not wait to notice them.
 
 use std::cell::RefCell;
 use std::collections::BTreeMap;

@@ -8,6 +8,17 @@
 //!
 //! `step.rs` runs one command and judges its exit. `commands.rs` records which have finished.
 //! `history.rs` records the operations that commands print.
+//!
+//! A `run` may be endless. When `budget.time` is up, its fate depends on the other checks:
+//!
+//! | Other check | `run` |
+//! |---|---|
+//! | a history, clients or `finally` | is killed at once |
+//! | only assertions that can fail | gets `budget.time` once more, and is then killed |
+//! | none | gets `test.timeout`; if it still runs, the result is inconclusive |
+//!
+//! Without a history or clients, every 16th seed waits up to `test.timeout` before that kill. If `run` ends there, the
+//! sweep warns that it is too slow.
 
 mod commands;
 pub(crate) mod folder;

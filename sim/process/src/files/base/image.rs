@@ -1,4 +1,10 @@
 //! The base of a container: its image, with the origins of its volumes at their paths.
+//!
+//! Seedbed supplies `/proc`, `/sys`, `/dev`, `/run/antithesis`, and `hosts`, `hostname`, `resolv.conf` and `mtab` in
+//! `/etc`. It puts its own `libvoidstar.so` in `/usr/lib`, and in place of each file of that name. That library accepts
+//! the records of Antithesis's SDKs and supplies random numbers, but ignores coverage. Only containers have it.
+//!
+//! As on overlayfs, a write to an image's file is not visible through its other hard links.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

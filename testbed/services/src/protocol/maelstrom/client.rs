@@ -1,4 +1,6 @@
 //! A client's requests to its node, and the form that their replies must have.
+//!
+//! An operation with a malformed reply counts as unanswered, and the summary warns about it.
 
 use contract::NodeId;
 use program::net::Mailbox;
