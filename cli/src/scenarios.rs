@@ -1,4 +1,4 @@
-//! Loads scenario files by path and built-in scenarios by name.
+//! Loads scenario files by path and built-in scenarios by name. A file takes precedence over a built-in scenario.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -2,6 +2,9 @@
 //!
 //! A fault counts as a cause only if the run passes without it. That says that the failure needs the fault, and not
 //! which code is wrong.
+//!
+//! After shrinking, each fault is left out in turn if at most eight are left, and otherwise each kind. A confirmed kill
+//! or power loss also lists the requests that it left without an answer. They are leads, and may be harmless.
 
 use contract::Time;
 use run::{RunContext, RunResult, RunSpec};

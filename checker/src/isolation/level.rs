@@ -1,4 +1,19 @@
 //! The isolation levels, and the anomalies that each forbids.
+//!
+//! | Level | Guarantee |
+//! |---|---|
+//! | `strict-serializable` | transactions run one after the other, in real-time order |
+//! | `serializable`, `repeatable-read` | transactions run one after the other, in any order |
+//! | `snapshot-isolation` | each transaction reads one snapshot, and concurrent transactions write different keys |
+//! | `causal` | a transaction sees its client's earlier transactions, those that it reads from, and all that they saw |
+//! | `causal-cerone` | like `causal`, but ignores each client's own order |
+//! | `read-atomic` | a transaction sees all of another transaction's writes, or none |
+//! | `monotonic-atomic-view` | once transaction A has read from B, A's later reads see all of B's writes |
+//! | `read-committed` | reads see only committed writes, and write-write and write-read dependencies form no cycle |
+//! | `read-uncommitted` | writes are ordered |
+//!
+//! Adya's names for these levels work too, such as `PL-3`. Other levels, such as `cursor-stability`, are not
+//! implemented.
 
 use std::fmt;
 

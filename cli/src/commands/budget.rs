@@ -1,4 +1,6 @@
 //! `seedbed budget`: learns what operations cost under faults, and prints `check.cost` and `check.usual`.
+//!
+//! Both hold only for the scenario on which they were measured, so `--set` turns them off.
 
 use std::path::PathBuf;
 

@@ -1,4 +1,6 @@
 //! `seedbed completions`
+//!
+//! For bash, save the script as `~/.local/share/bash-completion/completions/seedbed`.
 
 use clap::CommandFactory;
 

@@ -1,4 +1,6 @@
 //! `seedbed man`: the manual, generated from the `--help` texts.
+//!
+//! To install the pages for one user, save them in `~/.local/share/man/man1`.
 
 use std::fs;
 use std::path::Path;

@@ -2,6 +2,9 @@
 //!
 //! Almost any change to a program moves its events, so that the saved faults miss their moment. A pass of the saved run
 //! alone therefore says little about the bug.
+//!
+//! A nearby run does not count as a pass if it has another signature, or if its faults no longer take effect.
+//! `--report` and `--trace` show only the saved run.
 
 use std::path::Path;
 

@@ -1,4 +1,7 @@
 //! `seedbed replay --refresh`: replaces a replay that diverged with a nearby run that has the same finding.
+//!
+//! A failed Rust assertion matches by its message, or by its file and line. The search gives up after 1 000 runs of
+//! Linux programs, or after 100 000 runs or 100 million events of other code.
 
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};

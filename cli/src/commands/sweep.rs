@@ -7,6 +7,10 @@
 //! ```
 //!
 //! The sweep itself is [`testbed::sweep`]. This module adds threads, signals, the wall clock and all outputs.
+//!
+//! `--timeout` is checked only between simulated events, so it cannot interrupt an endless loop in a protocol or a
+//! storage engine. A watchdog aborts the sweep if simulated time stands still. It prints the stuck scenario and seed,
+//! but no summary. Saved replays and results are kept.
 
 mod annotations;
 pub(crate) mod args;

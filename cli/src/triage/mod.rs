@@ -6,6 +6,22 @@
 //!
 //! Each lead runs once without its faults. A search that writes a page also shrinks it, keeps the shrunk run in the
 //! [folder of findings](folder), and tries the earlier findings that did not show.
+//!
+//! | Ground for naming a cause | Shown by |
+//! |---|---|
+//! | The run also fails without any fault. | `sweep` and `hunt`, and `run` for Linux programs; it costs one run |
+//! | The run passes without a fault. | a search with `--report`, and `shrink` for Linux programs |
+//! | A power loss took the failing value, or the failing node had just read the damaged data. | any run's evidence |
+//! | A thread waits on a connection whose other end has lost power. | any run's evidence |
+//! | A node has read damaged data, and the run passes with a kill in place of the power loss. | as for a fault |
+//!
+//! A fault may only shift the timing. So a sweep's report first tries up to four seeds of a finding without faults.
+//!
+//! Shrinking spends at most 60 runs of Linux programs on a finding, or 2 000 other runs. `seedbed test` shares as many
+//! runs among the findings as its search had, but gives each at least 20.
+//!
+//! An earlier finding gets 40 nearby runs of Linux programs, or up to 1 000 others. It is undecided if three quarters
+//! of them fail sooner or have no verdict, or if a signal or `--isolate` prevents them.
 
 mod folder;
 pub(crate) mod job_summary;

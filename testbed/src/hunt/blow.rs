@@ -1,4 +1,14 @@
 //! The ways to strike a step, and their faults. They keep to the kinds, the targets and the lengths of the scenario's swarm.
+//!
+//! | Step | Faults |
+//! |---|---|
+//! | a call on the disk | a kill, a power loss at once or soon afterwards, and an error |
+//! | a read that misses the page cache | an error |
+//! | a message | a kill, a power loss, a pause, its loss or delay, and the sender's isolation |
+//! | a reply to another service or to the test | also its loss, with a reset of the connection |
+//!
+//! Only the messages of a dependency are points. In a scenario that has one, the restarts after a strike spare the
+//! services without files. A restart would only end their hangs.
 
 use std::time::Duration;
 

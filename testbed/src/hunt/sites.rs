@@ -4,6 +4,8 @@
 //!
 //! Rare points go first, because random faults are least likely to hit them. The steps take turns, so one with many
 //! contexts does not hold up the others.
+//!
+//! Steps that first show after a fault become points too, so a hunt reaches recovery and error paths.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};

@@ -2,6 +2,8 @@
 //!
 //! The part's text follows the scenario's, so TOML's own rules merge them: lists of tables grow, and a table that both
 //! have is an error. The joined text needs no other file, and keeps the comments of both.
+//!
+//! A part's name must end in `.part.toml`, so that a sweep of the folder skips it.
 
 use std::io;
 use std::path::Path;

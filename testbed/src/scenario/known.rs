@@ -2,6 +2,8 @@
 //!
 //! Each run is matched on its own, by its signature and its [`Subjects`]. So a known finding and a new one may share a
 //! signature. Seedbed's messages are never matched, because their wording may change.
+//!
+//! Shrinking never turns a new failure into a known one: it discards any smaller run that matches an entry.
 
 use std::collections::BTreeSet;
 

@@ -1,4 +1,6 @@
 //! The kinds of faults that make a finding likelier. A swarm leaves out each kind at random, which is an experiment.
+//!
+//! A sweep's page names the kinds with which a finding is at least twice as common. That needs five failures.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,12 @@
 //! Results for histories of transactions.
+//!
+//! After the requested level, the other common levels are tried. Over registers, a level stronger than `causal` needs a
+//! search for a valid order of the writes. If `--steps` runs out, there is no verdict (exit code 3).
+//!
+//! With `--infer-initial`, reading two different unwritten values from one key is still a violation.
+//!
+//! If a write has its key's initial value, a later read may have seen either. If a violation depends on such a read,
+//! the history is rejected as ambiguous (exit code 2).
 
 use std::fmt::Write;
 use std::io;

@@ -1,4 +1,6 @@
 //! `sweep merge`: adds up the shards, with the outputs and the exit code of a sweep on one machine.
+//!
+//! It saves replays in the folder `replays` of the plan.
 
 use testbed::scenario::Scenario;
 use testbed::sweep::End;

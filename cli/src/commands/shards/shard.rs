@@ -1,4 +1,7 @@
 //! `sweep shard`: runs one shard of a plan.
+//!
+//! It exits with 0 if the shard had been done before. A shard's file appears only when it is complete, and a damaged
+//! one counts as missing.
 
 use testbed::sweep::End;
 use testbed::sweep::saved::shards::{ShardSummary, ShardedSweep};

@@ -1,4 +1,16 @@
 //! `sweep submit`: hands the missing shards to a batch scheduler.
+//!
+//! On Slurm and Kubernetes, a shard reserves 128 MiB of memory plus 512 MiB per core. `--memory` of `sweep plan`
+//! changes the memory per core.
+//!
+//! Slurm gets one job array per 1 000 shards, and each shard counts as one job. Submitting stops when the queue is 90 %
+//! full, and skips shards that are already queued or running. A larger `--shard-seeds` gives fewer shards. Without
+//! `scontrol` or `squeue`, it warns and assumes default limits and an empty queue.
+//!
+//! Slurm requeues the tasks of a failed node, but not a killed task. After a controller crash, it may drain nodes and
+//! put their tasks on hold, reporting "Duplicate jobid". Use `scontrol` to resume the nodes and release the tasks.
+//!
+//! With GNU parallel, the command waits until all shards end.
 
 use std::fs;
 use std::hash::{BuildHasher, RandomState};

@@ -1,6 +1,9 @@
 //! Findings and notes as annotations of GitHub Actions.
 //!
 //! Syntax and escapes follow `command.js` of the package `@actions/core`.
+//!
+//! Each finding becomes an annotation in its scenario's file. A program's own `::command::` is printed with a
+//! backslash, so that GitHub does not obey it.
 
 use std::path::{MAIN_SEPARATOR, Path};
 use std::{env, fs};

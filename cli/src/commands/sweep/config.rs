@@ -1,4 +1,11 @@
 //! `seedbed.toml`: a project's defaults for the flags of a sweep.
+//!
+//! Its keys are `scenarios`, `seeds`, `for`, `jobs`, `out`, `junit`, `timeout`, `memory`, `max-failures`,
+//! `require-sometimes` and `resume`. Paths are relative to the file's folder. With `resume = true`, sweeps of Linux
+//! programs resume too.
+//!
+//! A sweep searches for the file from the scenario's folder up to the current folder. Without a scenario, it searches
+//! `./` and `scenarios/`, and runs all scenarios in and below the file's folder.
 
 use std::fmt::Display;
 use std::ops::Range;

@@ -2,6 +2,9 @@
 //!
 //! Each scenario appends to one file. A hash of all inputs of the scenario's runs names the file. The files are a cache:
 //! they are never synced, and a line that does not parse only makes its seed run again.
+//!
+//! Seedbed never removes these files. A user can delete `runs/known/` between sweeps. A run that has hit `--timeout` or
+//! `--memory` is tried again.
 
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, Read, Write};

@@ -3,6 +3,13 @@
 //! The file holds a fixed script, a fixed style, and each [`Chapter`] as gzipped JSON in Base64. User text is thus
 //! never markup, and the script inserts it only as text. The content security policy allows only that script and that
 //! style, by their hashes.
+//!
+//! A report holds at most 8 MB and 1 048 576 events, and that of an imported history 100 000 operations. Beyond these
+//! limits, a passing run's plots use a sample of the latencies. Tables are truncated at 1 000 lines, labels at 600
+//! characters, and output lines at 2 000 characters.
+//!
+//! If the run ends at its first violation (`check.stop-at-first`), the report does not show the operations' linearized
+//! order.
 
 mod chapter;
 mod columns;

@@ -20,7 +20,7 @@ use crate::sweep::saved::{Draft, SweepError, fingerprint};
 
 const PLAN_FILE: &str = "plan.json";
 const PROGRAM_FOLDER: &str = "bin";
-/// Kubernetes allows no more completions with a retry limit per index (KEP-3850).
+/// A plan has at most 100 000 shards. Kubernetes allows no more completions with a retry limit per index (KEP-3850).
 const SHARDS_MAX: u64 = 100_000;
 
 /// The content of [`PLAN_FILE`].

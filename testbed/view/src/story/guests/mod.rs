@@ -1,6 +1,9 @@
 //! The story of unmodified programs. Nothing is known of their state, so it follows the text of the failing value.
 //!
 //! `subject.rs` finds that value. The other modules offer steps, and the most relevant ones fill the story.
+//!
+//! The search covers only the latest 32 MiB of file writes, at most 64 KiB of each write, and at most 2 000 characters
+//! of each request. A fault is among the likeliest causes only if data lead from it to the failure.
 
 mod datagrams;
 mod output;
