@@ -51,7 +51,7 @@ TEXTS = ["", " ", "a", "Abc", "abc ", " a b ", "%", "a%", "_B_", "%c", "a\\", "\
 ODD_NUMBERS = ["0", "-0.0", " 7 ", "+5", ".5", "5.", "1e3", "1.50e-2", "1e400", "1e-400", "1e308", "5e-324", "NaN",
                "1x", "1_000", "0x1f", "", "2147483647", "-2147483648", "9223372036854775807", "9223372036854775808"]
 
-# PostgreSQL's errors where Seedbed has a result. docs/guides/sql.md lists each difference.
+# PostgreSQL's errors where Seedbed has a result. sql/src/lib.rs lists each difference.
 LISTED_ERRORS = {
     "64 bits": r"(integer|smallint) out of range|out of range for type (integer|smallint)"
                r"|function substr\(\w+( varying)?, bigint\)|exist: (date . bigint|bigint \+ date)"
