@@ -1,7 +1,12 @@
-// Waits in a loop that counts its turns and makes no system call. With an argument, no thread ends the wait.
+// Waits in a loop that makes no system call. By default the loop counts its turns in a register.
+//
+// alone    no thread ends the wait
+// memory   the loop counts in memory, and its registers repeat
+// calls    the loop calls a function, whose stores change nothing
 #include <pthread.h>
 #include <stdatomic.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 static atomic_int flag;
@@ -18,12 +23,29 @@ __attribute__((noinline)) static long await_flag(void) {
     return turns;
 }
 
+__attribute__((noinline)) static long count_in_memory(void) {
+    static long counter;
+    // A sum that keeps its lowest byte also keeps the processor's flags.
+    while (!flag) __asm__ volatile("addq $256, %0" : "+m"(counter));
+    return counter / 256;
+}
+
+__attribute__((noinline)) static int take_flag(void) { return atomic_exchange(&flag, 0); }
+
+static long call_until_flag(void) {
+    while (!take_flag()) {}
+    return 0;
+}
+
 int main(int count, char **words) {
-    (void)words;
+    const char *mode = count > 1 ? words[1] : "";
     pthread_t thread;
-    if (count == 1) pthread_create(&thread, NULL, raise_flag, NULL);
+    if (strcmp(mode, "alone") != 0) pthread_create(&thread, NULL, raise_flag, NULL);
+    long (*wait)(void) = await_flag;
+    if (strcmp(mode, "memory") == 0) wait = count_in_memory;
+    if (strcmp(mode, "calls") == 0) wait = call_until_flag;
+    long turns = wait();
     // The digest covers the length of this line.
-    long turns = await_flag();
     printf("BROKEN after %*ld turns\n", (int)(turns % 997), turns);
     fflush(stdout);
     pause();

@@ -130,6 +130,8 @@ fn program_that_checks_its_code_runs_again_without_breakpoints() {
     let Some(dir) = build("checks", "reader") else { return };
     write_alone(&dir, "reader checks", STALLS_EVERYWHERE);
     has(&dir.line("run alone.toml").exits(0).out, &["a program reads its own code"]);
+    // The sweep repeats its first seed, and both runs must end alike.
+    has(&dir.line("sweep alone.toml --seeds 0..1").exits(0).out, &["a program reads its own code"]);
     write_alone(&dir, "reader checks", "");
     has(
         &dir.line("sweep alone.toml --seeds 0..1 --coverage").exits(0).out,
@@ -208,6 +210,17 @@ fn busy_loop_lets_another_thread_run_and_its_replay_records_the_place() {
     let saved: Value = serde_json::from_str(&dir.read(&replay)).expect("a replay is JSON");
     assert_eq!(saved["spec"]["busy_loops"][0]["function"], "await_flag");
     has(&dir.line(&format!("replay {replay} --allow-commands")).exits(1).out, &["BROKEN after"]);
+}
+
+#[test]
+fn loop_is_busy_only_if_its_stores_change_memory() {
+    for (mode, busy_function) in [("memory", Some("count_in_memory")), ("calls", None)] {
+        let Some(dir) = build(mode, "busy") else { return };
+        write_alone(&dir, &format!("busy {mode}"), "");
+        has(&dir.line("sweep alone.toml --seeds 0..1").exits(1).out, &["BROKEN after"]);
+        let saved: Value = serde_json::from_str(&dir.read(&dir.only_file("runs"))).expect("a replay is JSON");
+        assert_eq!(saved["spec"]["busy_loops"][0]["function"].as_str(), busy_function);
+    }
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod pin;
 mod spin;
 mod stack;
 mod start;
+mod stores;
 mod sys;
 mod tracee;
 mod traps;

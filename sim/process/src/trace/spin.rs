@@ -5,13 +5,13 @@
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hasher};
 
 use nix::errno::Errno;
-use nix::libc;
+use nix::libc::user_regs_struct;
 use nix::sys::ptrace;
 
-use super::{Region, Stop, Tracee};
+use super::stores::StoreLog;
+use super::{Stop, Tracee};
 
 /// The most instructions in one turn.
 const TURN_MAX: usize = 300;
@@ -19,7 +19,6 @@ const TURN_MAX: usize = 300;
 const STATUS_FLAGS: u64 = 0x8d5;
 /// The instructions that are sampled in a loop whose turns differ. Each takes about 10 µs.
 const SAMPLE_STEPS: usize = 100_000;
-const PART_BYTES: u64 = 1 << 20;
 
 /// The instruction pointer, and then the other registers.
 type Registers = [u64; 18];
@@ -35,15 +34,16 @@ enum Turn {
 impl Tracee {
     /// Examines a thread that the watchdog has stopped. Returns [`Stop::Spin`] if it waits, or another stop if it reaches one.
     pub(crate) fn park(&self) -> nix::Result<Option<Stop>> {
-        // Reading all memory takes long, so the registers must first repeat alone.
-        match self.turn()? {
+        // Most threads that compute fail this cheaper test. It also lets a loop make its first stores.
+        match self.turn(|_| ())? {
             Turn::Closed(_) => {}
             Turn::Open => return Ok(None),
             Turn::Stopped(stop) => return Ok(Some(stop)),
         }
-        let before = self.other_state()?;
-        let turn = match self.turn()? {
-            Turn::Closed(turn) if self.other_state()? == before => turn,
+        let floats = self.float_registers()?;
+        let mut stores = StoreLog::default();
+        let turn = match self.turn(|registers| stores.note_next_step(self, registers))? {
+            Turn::Closed(turn) if self.float_registers()? == floats && stores.is_restored(self) => turn,
             Turn::Stopped(stop) => return Ok(Some(stop)),
             _ => return Ok(None),
         };
@@ -57,7 +57,7 @@ impl Tracee {
 
     /// Gives a parked thread one more turn. Returns `None` if it has left the loop.
     pub(crate) fn retry(&self) -> nix::Result<Option<Stop>> {
-        Ok(match self.turn()? {
+        Ok(match self.turn(|_| ())? {
             Turn::Closed(_) => Some(Stop::Spin(self.registers.get().rip)),
             Turn::Open => None,
             Turn::Stopped(stop) => Some(stop),
@@ -80,14 +80,18 @@ impl Tracee {
         Ok(visits.into_iter().filter(|(_, count)| *count > 1).map(|((_, address), _)| address).collect())
     }
 
-    fn turn(&self) -> nix::Result<Turn> {
-        let start = self.general_registers()?;
+    /// Steps the thread until its registers repeat. `before_step` gets those before each instruction.
+    fn turn(&self, mut before_step: impl FnMut(&user_regs_struct)) -> nix::Result<Turn> {
+        let mut registers = ptrace::getregs(self.thread)?;
+        let start = compared(&registers);
         let mut turn = Vec::new();
         while turn.len() < TURN_MAX {
+            before_step(&registers);
             if let Some(stop) = self.run_instruction()? {
                 return Ok(Turn::Stopped(stop));
             }
-            turn.push(self.general_registers()?);
+            registers = ptrace::getregs(self.thread)?;
+            turn.push(compared(&registers));
             if turn.last() == Some(&start) {
                 return Ok(Turn::Closed(turn));
             }
@@ -95,29 +99,16 @@ impl Tracee {
         Ok(Turn::Open)
     }
 
-    #[rustfmt::skip]
-    fn general_registers(&self) -> nix::Result<Registers> {
-        let it = ptrace::getregs(self.thread)?;
-        Ok([
-            it.rip, it.eflags & STATUS_FLAGS, it.rax, it.rbx, it.rcx, it.rdx, it.rsi, it.rdi, it.rbp, it.rsp,
-            it.r8, it.r9, it.r10, it.r11, it.r12, it.r13, it.r14, it.r15,
-        ])
-    }
-
-    /// A hash of the floating-point registers and of all writable memory.
-    fn other_state(&self) -> nix::Result<u64> {
-        let mut hash = DefaultHasher::new();
+    fn float_registers(&self) -> nix::Result<([u32; 32], [u32; 64])> {
         let floats = ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread)?;
-        for word in floats.st_space.iter().chain(&floats.xmm_space) {
-            hash.write_u32(*word);
-        }
-        let writable =
-            self.regions().into_iter().filter(|region| region.allows(libc::PROT_READ | libc::PROT_WRITE));
-        for Region { addresses, .. } in writable {
-            for address in addresses.clone().step_by(PART_BYTES as usize) {
-                hash.write(&self.read_some(address, PART_BYTES.min(addresses.end - address) as usize));
-            }
-        }
-        Ok(hash.finish())
+        Ok((floats.st_space, floats.xmm_space))
     }
+}
+
+#[rustfmt::skip]
+fn compared(it: &user_regs_struct) -> Registers {
+    [
+        it.rip, it.eflags & STATUS_FLAGS, it.rax, it.rbx, it.rcx, it.rdx, it.rsi, it.rdi, it.rbp, it.rsp,
+        it.r8, it.r9, it.r10, it.r11, it.r12, it.r13, it.r14, it.r15,
+    ]
 }
