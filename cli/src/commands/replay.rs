@@ -100,7 +100,8 @@ fn replay_run(
     let replay = refreshed.as_ref().and_then(|outcome| outcome.replay.as_ref()).unwrap_or(replay);
     let watch = HostWatch::start(&replay.spec);
     let (run, timeline) = LineWriter::tracing(args.trace.as_deref(), |trace| {
-        let context = RunContext::tracing(trace);
+        let mut context = RunContext::tracing(trace);
+        context.earlier_digest = Some(replay.digest);
         args.view.run(&replay.spec, context, &mut || None, term).expect("a run without limits should finish")
     })?;
     let report = &run.report;

@@ -20,8 +20,8 @@
 //! Shrinking spends at most 60 runs of Linux programs on a finding, or 2 000 other runs. `seedbed test` shares as many
 //! runs among the findings as its search had, but gives each at least 20.
 //!
-//! An earlier finding gets 40 nearby runs of Linux programs, or up to 1 000 others. It is undecided if three quarters
-//! of them fail sooner or have no verdict, or if a signal or `--isolate` prevents them.
+//! An earlier finding gets 40 nearby runs of Linux programs, or up to 1 000 others. The finding is undecided if three
+//! quarters of those runs fail sooner or have no verdict. It is also undecided after a signal, and with `--isolate`.
 
 mod folder;
 pub(crate) mod job_summary;

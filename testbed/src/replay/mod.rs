@@ -105,17 +105,23 @@ impl SavedRun {
 
     /// Carries out a run once more to make a replay of it.
     pub fn record(scenario: Source, spec: RunSpec) -> Self {
-        Self::record_with_violation(scenario, spec).0
+        Self::record_with_violation(scenario, spec, None).0
     }
 
-    /// The same, with the whole violation of that run.
-    pub fn record_with_violation(scenario: Source, mut spec: RunSpec) -> (Self, Option<Violation>) {
+    /// The same, with the whole violation of that run. See also [`RunContext::earlier_digest`].
+    pub fn record_with_violation(
+        scenario: Source,
+        mut spec: RunSpec,
+        earlier_digest: Option<Digest>,
+    ) -> (Self, Option<Violation>) {
         let recorder = Recorder::default();
-        let run = registry::run_spec(&spec, RunContext::tracing(Some(recorder.sink())));
+        let mut context = RunContext::tracing(Some(recorder.sink()));
+        context.earlier_digest = earlier_digest;
+        let run = registry::run_spec(&spec, context);
         // Only a real timer finds a busy loop, and a replay must not depend on one.
         if let Some(guests) = run.guests.as_ref().filter(|guests| guests.busy_loops != spec.busy_loops) {
             spec.busy_loops.clone_from(&guests.busy_loops);
-            return Self::record_with_violation(scenario, spec);
+            return Self::record_with_violation(scenario, spec, earlier_digest);
         }
         (Self::of_result(scenario, spec, &run, recorder.trail()), run.ending.violation().cloned())
     }

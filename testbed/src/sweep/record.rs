@@ -272,9 +272,12 @@ impl RunRecord {
         if record.digest.is_some() && twice::is_due_at(task.seed_index, is_violation) {
             // A trace adds little to a run of commands. Other runs would take several times as long, and most of
             // their failures need no replay.
-            let repeat = |context| match is_violation && spec.system.commands.is_some() {
-                true => Self::with_replay(scenario, spec, context, &mut limits()),
-                false => run(context),
+            let repeat = |mut context: RunContext| {
+                context.earlier_digest = record.digest;
+                match is_violation && spec.system.commands.is_some() {
+                    true => Self::with_replay(scenario, spec, context, &mut limits()),
+                    false => run(context),
+                }
             };
             let is_watched = twice::is_watched_at(task.seed_index, work.seeds.len());
             let second =

@@ -19,8 +19,10 @@ pub(super) struct Recording {
 
 pub(super) fn record(source: &Source, spec: &RunSpec, trial: &Trial) -> Recording {
     let recorded = {
-        let (source, spec) = (source.clone(), spec.clone());
-        interrupt::wait_for(move || SavedRun::record_with_violation(source, spec))
+        let source = source.clone();
+        let spec = spec.clone();
+        let digest = trial.digest;
+        interrupt::wait_for(move || SavedRun::record_with_violation(source, spec, Some(digest)))
     };
     match recorded {
         Some((replay, violation)) if replay.digest == trial.digest => {

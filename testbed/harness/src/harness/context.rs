@@ -9,8 +9,8 @@ use std::sync::Arc;
 use checker::formats::Recording;
 use contract::kv::{Op, Ret};
 use contract::{ClientId, History, OpId, Time};
-use sim::DiskEntry;
 use sim::code::FunctionCoverage;
+use sim::{Digest, DiskEntry};
 use timeline::Recorder;
 
 use crate::history::records::TransactionHistory;
@@ -54,6 +54,9 @@ pub struct RunContext {
     pub reached: Rc<Cell<Time>>,
     /// Gets the state of each node of Linux programs now and then, and when a limit ends the run.
     pub activities: Option<Rc<RefCell<Vec<NodeActivity>>>>,
+    /// The digest of an earlier run of this spec. A failed run of commands with that digest is not checked again for
+    /// a program that sees our breakpoints.
+    pub earlier_digest: Option<Digest>,
 }
 
 impl RunContext {
@@ -65,7 +68,7 @@ impl RunContext {
     /// Returns a function that creates a context with the same settings, on any thread. It lacks the observers that are
     /// bound to this thread.
     pub fn settings(&self) -> impl FnOnce() -> Self + Send + use<> {
-        let Self { traces_only_content, keep_history, keep_disks, stop_at, .. } = *self;
+        let Self { traces_only_content, keep_history, keep_disks, stop_at, earlier_digest, .. } = *self;
         let cores = self.cores.clone();
         let shell = self.shell.clone();
         let functions = self.functions.clone();
@@ -82,6 +85,7 @@ impl RunContext {
             stop_at,
             reached: Rc::default(),
             activities: None,
+            earlier_digest,
         }
     }
 

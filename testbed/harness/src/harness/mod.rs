@@ -131,6 +131,7 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             stop_at,
             reached,
             activities: _,
+            earlier_digest: _,
         } = context;
         let config = WorldConfig { clients: spec.world.clients + operators, ..spec.world.clone() };
         let world = World::with_settings(&config, &spec.settings);

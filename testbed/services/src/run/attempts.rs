@@ -2,7 +2,7 @@
 //!
 //! A run also starts again if it has failed because a program saw our breakpoints. It then gets none.
 //!
-//! That check repeats each failed run without breakpoints, which doubles its cost.
+//! That check repeats a failed run without breakpoints, which doubles the cost of its first run.
 //!
 //! A run can get past at most eight different busy loops, and past none that lies wholly in JIT-generated code. A
 //! thread may spin for 5 simulated seconds, and the run then ends as "not finished". A replay records its loops, so it
@@ -71,7 +71,8 @@ fn has_seen_breakpoints(
         Ending::Undecided(_) => context.stop_at.is_none(),
         _ => false,
     };
-    if !is_suspect || context.shell.is_some() || !tape.state().has_breakpoints {
+    let is_checked = context.earlier_digest == Some(result.report.digest);
+    if !is_suspect || is_checked || context.shell.is_some() || !tape.state().has_breakpoints {
         return false;
     }
     let played = StallTape::playing(tape.state().stalls.clone());
