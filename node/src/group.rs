@@ -1,4 +1,8 @@
 //! One replica group on a running server. It passes events to its [`Host`] and performs the host's actions.
+//!
+//! All replica groups on a server share one journal (write-ahead log). The server deletes an old journal segment only
+//! when no group needs it, so one idle group could make the journal grow forever. To prevent this, the server flushes a
+//! group's state to disk once the group holds back 16 segments. The group then no longer needs them.
 
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;

@@ -1,7 +1,15 @@
-//! Detects a folder that lost files. The file `FILES` lists those that must exist; `docs/reference/formats.md` has its format.
+//! Detects a folder that lost files. The file `FILES` lists those that must exist.
 //!
 //! Recovery cannot tell a lost file from one that was never written: a journal without its newest segment looks like a
 //! shorter journal. So the journal and the engine run on a [`ListedFs`](crate::ListedFs), which keeps that list.
+//!
+//! # Formats
+//!
+//! `FILES` is text. The first line is `seedbed files 1`, and each later line is a path. A new file is added to the list
+//! once its name is durable. A file is removed from the list before it is deleted. `FILES` is updated by an atomic
+//! rename.
+//!
+//! `REPLICAS` has three parts: the byte 1, the list (a postcard-encoded `Roster`), and a CRC32C of the first two parts.
 
 use std::collections::BTreeSet;
 

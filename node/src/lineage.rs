@@ -7,6 +7,17 @@
 //! A count of starts would not do, because a restored node catches up by restarting. So each start has a random id. A
 //! backup of a running node has the right id, so the next start also records where the journal ended.
 //!
+//! Each node keeps the stamps that it took at its last 1 000 startups. This list is the node's lineage.
+//!
+//! Suppose that n2 greets n1. The greeting's field `saw` holds the last stamp that n2 received from n1. If that stamp
+//! contradicts n1's lineage, n1 has lost data. So n1 refuses the connection, and stops serving and voting. There are
+//! two kinds of contradiction:
+//!
+//! - A lost startup: no stamp in the lineage has the same `start` and `id` as `saw`. The node skips this check if `saw`
+//!   is from before its last 1 000 startups.
+//! - Lost writes: the journal became shorter. For example, `saw` says that the journal reached position 900 after
+//!   startup 3. But the lineage says that startup 4 began at position 700.
+//!
 //! # Limits
 //!
 //! A restore goes undetected if no running peer remembers the node's newer state. Detection has further limits:

@@ -1,4 +1,13 @@
 //! A replica's place on its server: the addresses of its peers, its stream in the journal, and its file names.
+//!
+//! A server gets a new replica each time that it rejoins a replica group. A *generation* number, counting from 0, tells
+//! these replicas apart. A replica's id is `server + 100 × generation`, so server 3's replica has the id 103 after the
+//! first rejoin.
+//!
+//! A replica's file names include its id if its generation is above 0. For example, the files of replica 103 in group 5
+//! have the prefix `g5-n103-`.
+//!
+//! In the journal, a replica's records are tagged with the stream number `group + 65536 × generation`.
 
 use contract::placement::{Route, generation_of, server_of};
 use contract::{GroupId, NodeId, View};

@@ -23,14 +23,18 @@
 //!
 //! The magic identifies the kind of log, whose owner defines tag and payload. A record's length is never zero.
 //!
-//! A record's checksum is seeded with the CRC32C of magic and file number, XOR the record's offset. It is therefore
-//! valid at one position only: stale bytes of a recycled or misdirected block never pass as a record.
+//! A record's checksum is seeded with the CRC32C of the magic and the 8-byte file number, XOR the low 32 bits of the
+//! record's offset. It is therefore valid at one position only: stale bytes of a recycled or misdirected block never
+//! pass as a record.
 //!
 //! **Torn or corrupt?** A bad record is a torn tail if its flush may not have finished, and corruption otherwise.
 //! Following Alagappan et al. (FAST'18), each record carries the offset known to be durable. Reading stops at the first
 //! bad record. The log is corrupt if a later intact record says that this position was durable. A later intact record
 //! alone proves nothing, because any subset of unflushed sectors may survive a power loss. In a sequence of logs, each
 //! header confirms the end of the previous log in the same way.
+//!
+//! The `N.journal` files form such a sequence, numbered by N. So do the `N.wal` files, and the `N.segment` files. The
+//! header's field at offset 12 is 0 if the durable length is unknown, or if the log is not part of a sequence.
 //!
 //! **Limit.** Damage in the last, unconfirmed records looks like a torn write. They are cut off and reported as a torn
 //! tail.

@@ -1,5 +1,5 @@
-//! An independent reader of every file format, written only from `docs/reference/formats.md`. The content that it decodes from a
-//! store's files must equal the content written.
+//! An independent reader of every file format. It follows only `docs/reference/formats.md` and the module comments that
+//! the page names. The content that it decodes from a store's files must equal the content written.
 
 use std::collections::BTreeMap;
 

@@ -16,6 +16,8 @@
 //! A file without events is an error, because either the recording or the choice of format went wrong.
 //!
 //! Brackets may nest 128 deep in a value of EDN or of a log, and 127 deep in a JSON object, which counts itself.
+//!
+//! In EDN, a map's key can itself be a map, as in `{{:a 1} 2}`. Maps used as keys may nest only 8 levels deep.
 
 mod clojure;
 mod documents;

@@ -1,8 +1,20 @@
-//! The file `NODE`: which node of which cluster a folder belongs to. `docs/reference/wire.md` lists its fields.
+//! The file `NODE`: which node of which cluster a folder belongs to.
 //!
 //! A node that lost its folder has forgotten its votes, and must not come back. So each folder has a random id, and each
 //! node records the ids of its peers before it exchanges messages with them. A [`Lineage`] exposes an older copy of the
 //! same folder.
+//!
+//! The file is a JSON object:
+//!
+//! | Field | Content |
+//! |---|---|
+//! | `format` | 2; format 1 has no `lineage`, and is upgraded at startup |
+//! | `cluster`, `node`, `nodes`, `protocol`, `engine` | the settings of the first start |
+//! | `sharded`, `sql` | true for a sharded store, and for one that holds a SQL database; otherwise absent |
+//! | `starts` | how often the node has started |
+//! | `folders` | the random id of each node's folder, including this node's |
+//! | `directory` | the latest directory, once the members have changed |
+//! | `lineage` | the stamps of the last 1 000 starts, each with the journal position at startup |
 
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -1,7 +1,20 @@
-//! The file `PEERS`: the latest [`Stamp`] of each node, this one too. `docs/reference/wire.md` has its format.
+//! The file `PEERS`: the latest [`Stamp`] of each node, this one too.
 //!
 //! A stamp reaches the kernel before the messages after it are handled, so it survives a kill. A flush for each would
 //! double the cost of a write. So a power loss may take the stamps of the last [`FLUSH_INTERVAL`].
+//!
+//! `PEERS` contains a 24-byte slot for each node, in node order, with the layout below. Numbers are little-endian.
+//!
+//! - A peer's slot holds the latest stamp received from that peer. Before the first contact, the slot is zero except
+//!   for its checksum.
+//! - The local node's slot holds the latest durable position of the local journal.
+//!
+//! | Offset | Bytes | Stamp |
+//! |---|---|---|
+//! | 0 | 8 | start count |
+//! | 8 | 8 | position |
+//! | 16 | 4 | id |
+//! | 20 | 4 | CRC32C of the above |
 
 use std::cell::RefCell;
 use std::path::Path;

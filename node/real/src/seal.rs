@@ -1,10 +1,19 @@
-//! The file `SEAL`: the state of a folder that was closed cleanly. `docs/reference/formats.md` has its format.
+//! The file `SEAL`: the state of a folder that was closed cleanly.
 //!
 //! Recovery takes a damaged end of a log for a torn write, and cuts it off. After a clean close no write is torn, so the
 //! seal lets a folder be refused before recovery changes it.
 //!
 //! **Invariant:** a seal is written after all its files are durable, and removed durably before any of them changes.
 //! The caller holds the folder's lock for both.
+//!
+//! The seal is JSON:
+//!
+//! ```text
+//! { "format": 1, "files": { "journal/0000000001.journal": { "bytes": 4096, "crc32c": 1234 } } }
+//! ```
+//!
+//! The seal lists every file except `PEERS` and lock files. It gives no `crc32c` for LSM tables, merged segments or a
+//! B-tree's `data` file, because every read of these files already verifies a checksum.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};

@@ -4,6 +4,11 @@
 //! received snapshot becomes a *new* store in its own directory, `state-G`. The file `STATE` names the generation in
 //! use. It is replaced by a rename, so a crash leaves the old state or the new one. Every group but the first prefixes
 //! these names with its id: `g2-state-G`.
+//!
+//! `STATE` contains G (8 bytes, little-endian), followed by its CRC32C (4 bytes). If `STATE` is missing, G is 0.
+//!
+//! While a server receives a snapshot of 1 MiB or more, it writes the data to the temporary file `SNAPSHOT.new`. At
+//! startup, the server deletes any leftover `SNAPSHOT.new`.
 
 mod encoding;
 mod incoming;

@@ -5,6 +5,9 @@
 //!
 //! The receiver needs the entries after the snapshot, however long the transfer takes. So the log is *held*: it is not
 //! trimmed past a large snapshot until it has grown by [`SnapshotSizes::held_bytes_max`].
+//!
+//! That limit is 64 MiB, including overhead. Beyond it, the sender abandons the transfer, and starts again with a newer
+//! snapshot. Heartbeats continue during a transfer.
 
 use std::cell::{OnceCell, RefCell};
 use std::collections::BTreeSet;

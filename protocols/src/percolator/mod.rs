@@ -72,6 +72,14 @@
 //! - The oracle persists each batch of timestamps and reserves none ahead.
 //! - A lock carries a minimum commit timestamp. Readers below it ignore the lock.
 //! - The paper's observers and notifications (§2.4) are not implemented.
+//!
+//! # In a simulated cluster
+//!
+//! - Without placement, all data groups exist from the start of the run. When a region (a key range) splits, an
+//!   existing group takes the new part.
+//! - Groups on one server share heartbeat packets, except with ZAB.
+//! - With async commit, reads go through the replicated log, so that later commits cannot change a snapshot that was
+//!   already read. TiKV tracks reads in memory instead.
 
 mod any_store;
 mod audit;

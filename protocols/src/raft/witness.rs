@@ -16,6 +16,10 @@
 //! - **It lacks the state when it becomes a full voter.** Its log is intact, so it still votes and acknowledges. Each
 //!   acknowledgement names the index that a snapshot must reach. Until it installs one, it does not count as keeping
 //!   state.
+//!
+//! Witnesses can complete a quorum without holding the data. So the leader removes a voter that has a copy only if
+//! enough up-to-date copies remain. At least half of the remaining voters must have one. If fewer than half store data
+//! at all, each of those must be up to date.
 
 use std::sync::Arc;
 

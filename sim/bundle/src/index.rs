@@ -1,4 +1,27 @@
 //! The answers of a host, as a bundle stores them.
+//!
+//! The index is JSON. It has three lists: file metadata (`statuses`), folder entries (`listings`) and file hashes
+//! (`contents`). The index also stores its own version (`format`), and the current folder (`working_folder`) and `PATH`
+//! (`search_path`) of the user who packed the bundle.
+//!
+//! Each list entry is an array of a path and either `{"Ok": VALUE}` or `{"Err": ERRNO}`. The path is absolute, with
+//! symbolic links resolved in all but its last component. A path that is not UTF-8 is written as `{"Unix": BYTES}`,
+//! where `BYTES` is an array.
+//!
+//! | List | Value |
+//! |---|---|
+//! | `statuses` | `kind` (`file`, `folder` or `link`), `mode`, `modified` in seconds, `size`, and a link's `target` |
+//! | `listings` | pairs of a name and a kind |
+//! | `contents` | `size` and `sha256` |
+//!
+//! The index's field `images` maps each container image's digest to that image's own `statuses`, `listings` and
+//! `contents`.
+//!
+//! The archive stores the host's files first, and then the images' files in digest order.
+//!
+//! An image's `statuses` differ from the host's in three ways. Each entry has an extra field `owner`, an array of the
+//! user and the group. The field `kind` has an extra possible value, `fifo`. The entry of a hard-linked file has two
+//! more fields: `links.count` is the number of paths to the file, and `links.first` is the first of those paths.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;

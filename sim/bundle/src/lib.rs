@@ -9,7 +9,8 @@
 //! Host::recording → a run → Host::pack → a file → Bundle::open → Bundle::unpack → Host → the same run
 //! ```
 //!
-//! Reading order: `host.rs`, `index.rs`, then `archive.rs` and `cache.rs`. `docs/reference/formats.md` describes the file.
+//! Reading order: `host.rs`, `index.rs`, then `archive.rs` and `cache.rs`.
+//! `docs/reference/formats.md` lists the file's members, and `index.rs` describes its index.
 
 mod archive;
 mod cache;

@@ -1,4 +1,48 @@
-//! The keys and values of the store. `docs/reference/formats.md` describes their bytes.
+//! The keys and values of the store.
+//!
+//! Within a key, ids and schema versions are 8 bytes, big-endian.
+//!
+//! | Key | Value |
+//! |---|---|
+//! | 1, a name | the format, 1 or 2; then a descriptor, as `format.rs` encodes it |
+//! | 2, a table's id, a version | none |
+//! | 3, the id of an index or a sequence | empty: marks a dropped index or sequence whose keys are not yet deleted |
+//! | 4, an index's id, its columns' values | the row, in a table's first index; its primary key, in other indexes |
+//! | 4, a sequence's id | the number of ids given out, in 8 bytes, big-endian |
+//! | 5, an index's id, its columns' values | none |
+//!
+//! A schema change deletes a key of kind 2, to abort transactions that use this table version. Removing a foreign key's
+//! parent row deletes a key of kind 5, to abort transactions that add child rows.
+//!
+//! An index entry's key ends with the row's primary key, or with a hidden row id if the table has none. In a unique
+//! index, this suffix is present only if an indexed value is `NULL`.
+//!
+//! Within a key, `NULL` is encoded as the byte 2. Any other value is the byte 1, followed by:
+//!
+//! | Type | Bytes |
+//! |---|---|
+//! | boolean | 0 or 1 |
+//! | integer, date, timestamp | 8, big-endian, with the sign bit inverted |
+//! | real | the same, but all bits of a negative number are inverted; −0 is stored as 0 |
+//! | numeric | see below |
+//! | text | each byte of UTF-8 plus 1, then 0 |
+//!
+//! A date counts days since 1970, and a timestamp counts microseconds since 1970.
+//!
+//! A numeric is a series of 2-byte big-endian words: `0xC000` plus the first digit's exponent in base 10 000, then each
+//! digit plus 1, then 0. Zero is `0x8000`, 0. All bits of a negative number are inverted.
+//!
+//! The encoding above is only for keys. A row's contents are stored in the postcard format, with a type tag and a value
+//! for each column:
+//!
+//! | Tag | Type |
+//! |---|---|
+//! | 0 | `NULL` |
+//! | 1 | boolean |
+//! | 2 | integer; also a date |
+//! | 3 | real |
+//! | 4 | text; also a numeric |
+//! | 5 | timestamp; in UTC if it has a time zone |
 
 use contract::Bytes;
 use serde::{Deserialize, Serialize};

@@ -15,6 +15,8 @@
 //! |---|---|---|
 //! | 0 | 4 | next page, or 0 |
 //! | 4 | … | as many remaining bytes as fit |
+//!
+//! The limit of a cell is `(page size − 28) / 4 − 16` bytes of key and value combined.
 
 use crate::encoding::{Decoder, put_varint};
 

@@ -11,6 +11,9 @@
 //! | c, 2c … | map | bitmap of c pages, starting here |
 //!
 //! Every group writes the meta page. A group is committed in the data file once the meta page carries its number.
+//!
+//! The `data` file may contain unused space. It may extend beyond the page count in the meta page, and its free pages
+//! may hold arbitrary bytes.
 
 use std::rc::Rc;
 

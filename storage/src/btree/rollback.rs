@@ -10,6 +10,18 @@
 //! When recovery rewrites the last group under the next number, it adds a mark: a record with tag 0, zero-padded to a
 //! sector boundary. A crash may then lose the whole previous group from the data file, meta page included. So the meta
 //! page may belong to any earlier group, and the journal restores the lost group.
+//!
+//! To recover:
+//!
+//! - If the journal's first sector is all zeros, ignore the journal.
+//! - If the journal is intact, check the meta page in `data`. If that page is torn, or its group number is lower than
+//!   the journal's, copy the old images back into `data`. Otherwise the commit finished, so do not undo it.
+//! - If the journal is incomplete, ignore it, but report corruption if any used page in `data` is newer than the meta
+//!   page.
+//!
+//! The meta page in `data` may be intact, but older than the meta page saved in the journal. If the journal ends with a
+//! mark, this state is expected, so restore the lost pages from the journal. Without a mark, report the same state as
+//! corruption.
 
 use std::collections::BTreeMap;
 use std::rc::Rc;

@@ -10,6 +10,9 @@
 //! | padding | … | zeros to a sector boundary |
 //!
 //! A record without pages is a *mark*. It only carries the durable offset that every record has.
+//!
+//! Recovery reads the logs oldest first, and applies each group's pages to the data file in order of group number. If a
+//! group number is missing, it ignores all later groups.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};

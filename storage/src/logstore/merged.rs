@@ -10,6 +10,8 @@
 //! | hint checksum | 4 | CRC32C of all hint entries |
 //! | durable | 8 | last batch durable at completion |
 //!
+//! Every batch has the same sequence number: the highest one in the files that were merged.
+//!
 //! The trailer's tag is `0xffffffff`. A merge drops values that later batches have replaced, so it depends on those
 //! batches. A missing batch up to `durable` is therefore corruption, not a torn tail.
 //!

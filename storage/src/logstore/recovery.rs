@@ -1,4 +1,6 @@
 //! Opens a store: loads the merged segment from its hint, then replays the later batches.
+//!
+//! Only the highest-numbered `N.merged` counts. Every `N.segment` with a higher number is replayed after it.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;

@@ -1,4 +1,10 @@
 //! Opens a store: loads the manifest's tables, then replays the newer logs.
+//!
+//! - The file `CURRENT` names the manifest to replay.
+//! - The tables apply from oldest to newest: the deepest level first, and level 0 last. Within level 0, they go by
+//!   ascending file number.
+//! - A write-ahead log is skipped if its number is less than the manifest's `log floor`. A batch is skipped if its
+//!   sequence number is at most the manifest's `flushed`.
 
 use std::cell::RefCell;
 use std::collections::BTreeSet;

@@ -15,6 +15,12 @@
 //!
 //! The names are chosen for versions without locking, which refuse a store that holds an unknown file. They take these
 //! names for incomplete files and remove them.
+//!
+//! A lock file contains one line, `process PID`, naming the last process that held the lock. That process may have
+//! exited. On Linux, the line continues with the boot id and the PID namespace, each after a space. The namespace is
+//! written as the target of the link `/proc/self/ns/pid`.
+//!
+//! Seedbed 0.1.0 does not lock stores. If it opens a store that has a lock file, it deletes that file.
 
 use std::fs::{File, OpenOptions, TryLockError, read_link, read_to_string};
 use std::io::{self, ErrorKind, Read};

@@ -1,4 +1,77 @@
-//! The bytes between two nodes. `docs/reference/wire.md` specifies them, and `tests/wire-1.txt` pins them.
+//! The bytes between two nodes. `docs/reference/wire.md` specifies the framing and the greeting. The later frames are
+//! specified below, and `tests/wire-1.txt` pins them.
+//!
+//! # Version 1
+//!
+//! Payloads are in the postcard format, with fields in the order in which the Rust source declares them.
+//!
+//! | First byte | Rest |
+//! |---|---|
+//! | 0 | nothing; a ping after 500 ms without another frame |
+//! | 1 | the protocol's `Message` |
+//! | 2 | a request for the leader: session, number, and a list of `protocols::multi::Step` |
+//! | 3 | its response: session, number, and an `Outcome` or a `Rejection` |
+//!
+//! A request has the same encoding in a log entry as on the wire.
+//!
+//! Each request is identified by a session id and a request number. A retry reuses both. Each node has its own range of
+//! 1 024 session ids: node 1 uses 0 to 1 023, node 2 uses 1 024 to 2 047, and so on.
+//!
+//! Request numbers must not repeat, even after a restart. Each session therefore counts up from `starts × 2^44 + r`,
+//! where `starts` is how often the node has started, and `r` is a random number below 2^43. The random part makes a
+//! repeat unlikely even if restoring a backup lowers `starts`.
+//!
+//! After such a restore, a session's request number may be lower than one that the cluster has already seen from that
+//! session. The cluster rejects the request as `Stale`. To get past its old numbers, the session then skips ahead to
+//! `(starts + 1) × 2^44 + r`, with a new random `r`.
+//!
+//! # Version 2
+//!
+//! A *stamp* in a greeting looks like `{"start": 3, "id": 81723, "position": 4294967400}`:
+//!
+//! - `start` is the number of times that the node has started.
+//! - `id` is a random number, chosen at the latest startup.
+//! - `position` is the end of the last durable journal record, encoded as the segment number times 2^32 plus the
+//!   offset.
+//!
+//! Version 2 adds one frame type:
+//!
+//! | First byte | Rest |
+//! |---|---|
+//! | 4 | the sender's journal position, or 0 if the sender has written nothing since startup |
+//!
+//! This frame keeps stamps up to date after the greeting. For example, n1 sends its journal position to n2 right after
+//! their handshake. Whenever that position changes, n1 sends the new position before it sends anything else. Each time,
+//! n2 updates `position` in its copy of n1's stamp, and leaves `start` and `id` unchanged.
+//!
+//! # Version 3
+//!
+//! Version 3 adds these frames for membership changes and sharded stores:
+//!
+//! | First byte | Rest |
+//! |---|---|
+//! | 5 | the sender's `Directory`: its version, and each server's id, address, state and predecessor |
+//! | 6 | a route, and the protocol's `Message` |
+//! | 7 | a group, and a request to it: client, number and `StoreOp` |
+//! | 8 | a group, the client if there is one, and the response: number, and a `StoreRet` or a `Rejection` |
+//! | 9 | a route whose stream the sender has closed |
+//! | 10 | a route whose closing the sender has seen |
+//!
+//! The *directory* is the versioned list of cluster members. A node sends each directory version once per connection,
+//! and the receiver keeps the highest version it has seen.
+//!
+//! The directory is also saved in the key-value store, under a key that no client can use. That key is the byte `FF`
+//! repeated 4 001 times, whereas a client's key has at most 4 000 bytes.
+//!
+//! A sharded store uses frame types 6 to 10 in place of 1 to 3.
+//!
+//! - A *route* is a number that identifies the link between two replicas in the same group. Bits 0 to 15 hold the group
+//!   number. Bits 16 to 23 hold the generation of the replica on the lower-numbered server, and bits 24 to 31 the other
+//!   replica's generation.
+//! - In requests, node N uses the client id 1 024 × (N − 1) + (start count mod 1 024).
+//! - A request with number 0 is a server's heartbeat to the scheduler. Its response omits the client id.
+//! - Frame 9 closes one route's message stream. The sender then drops incoming messages on that route until the peer
+//!   confirms with frame 10. Only ZAB closes streams.
 
 use contract::{ClientId, GroupId, NodeId, Request, Response};
 use node::lineage::Stamp;

@@ -17,6 +17,11 @@
 //!
 //! Failure detection uses no clock. A *round* has as many heartbeats as there are live servers. So a scheduler that was
 //! itself cut off suspects nobody.
+//!
+//! The scheduler is itself replicated, as group 0, and places its own replicas too.
+//!
+//! A split moves no data until all three replicas of the new group are running. If the new group loses its majority
+//! during this wait, the scheduler creates a replacement group.
 
 mod bugs;
 mod steps;

@@ -12,6 +12,8 @@
 //!
 //! The hash starts as the key's length. It absorbs little-endian words of eight bytes, the last one zero-padded: `h =
 //! (h xor word) · 0x9e3779b97f4a7c15; h = h xor (h >> 32)`. It ends with MurmurHash3's finaliser.
+//!
+//! The hashed key includes its family's prefix. The arithmetic wraps at 64 bits, and the finaliser is `fmix64`.
 
 use std::ops::RangeInclusive;
 
