@@ -33,5 +33,5 @@ pub use host::Host;
 #[cfg(feature = "images")]
 pub use images::image_store;
 pub use index::{EntryKind, Status};
-pub use own_output::{TEMPORARY_PREFIX, claim_output};
+pub use own_output::{TEMPORARY_PREFIX, claim_output, claimed_outputs};
 pub use watch::Moment;

@@ -46,6 +46,11 @@ pub fn claim_output(path: &Path) {
     claims().insert(resolved);
 }
 
+/// The claims of this process so far. A worker process must make the same.
+pub fn claimed_outputs() -> Vec<PathBuf> {
+    claims().iter().cloned().collect()
+}
+
 /// Whether the entry at a resolved path is ours. So is one that has just vanished, as temporary files do.
 pub(crate) fn is_own(path: &Path) -> bool {
     examine(path, 0).unwrap_or_else(is_gone)

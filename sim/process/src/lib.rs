@@ -80,6 +80,7 @@ mod scheduler;
 mod signal;
 mod snapshot;
 mod socket;
+pub mod template;
 mod thread;
 mod timer;
 mod trace;

@@ -97,6 +97,16 @@ impl Kernel {
         Ok(())
     }
 
+    /// Fills the cache of places for the code of a thread's process. That leaves the machine unchanged.
+    pub(crate) fn read_places(&self, thread: &Thread) {
+        let mut files = CodeFiles::default();
+        AddressSpace::default().refresh(&thread.tracee, |region| files.identify(self, region));
+        let watched = (0..files.len()).map(|index| &files[index]).filter(|file| !file.is_runtime_library());
+        for binary in watched.filter_map(CodeFile::binary) {
+            binary.places();
+        }
+    }
+
     /// The first of some addresses in a thread's memory that lies in a known function.
     pub(crate) fn first_site_in_function(&self, thread: &Thread, addresses: &[u64]) -> Option<CodeSite> {
         let files = &mut self.code.borrow_mut().files;

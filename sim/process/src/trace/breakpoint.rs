@@ -21,30 +21,30 @@ impl Tracee {
     pub(crate) fn replace_code(&self, address: u64, byte: u8) -> nix::Result<u8> {
         // An aligned word cannot reach into the next page, which may be unmapped.
         let word = (address & !7) as ptrace::AddressType;
-        let mut bytes = ptrace::read(self.thread, word)?.to_le_bytes();
+        let mut bytes = ptrace::read(self.thread.get(), word)?.to_le_bytes();
         let former = std::mem::replace(&mut bytes[address as usize & 7], byte);
-        ptrace::write(self.thread, word, libc::c_long::from_le_bytes(bytes))?;
+        ptrace::write(self.thread.get(), word, libc::c_long::from_le_bytes(bytes))?;
         Ok(former)
     }
 
     /// After a [`Stop::Fault`] with SIGTRAP: the address of the `int3`, if that was the cause.
     pub(crate) fn trap_address(&self) -> nix::Result<u64> {
-        Ok(ptrace::getregs(self.thread)?.rip.wrapping_sub(1))
+        Ok(ptrace::getregs(self.thread.get())?.rip.wrapping_sub(1))
     }
 
     /// Makes the thread go on at this address.
     pub(crate) fn rewind_to(&self, rip: u64) -> nix::Result<()> {
-        let now = ptrace::getregs(self.thread)?;
+        let now = ptrace::getregs(self.thread.get())?;
         self.registers.set(libc::user_regs_struct { rip, eflags: now.eflags & !RESUME_FLAG, ..now });
-        ptrace::setregs(self.thread, self.registers.get())
+        ptrace::setregs(self.thread.get(), self.registers.get())
     }
 
     /// Makes this thread trap before the instruction at an address.
     pub(crate) fn set_debug_register(&self, address: u64) -> nix::Result<()> {
-        let now = ptrace::getregs(self.thread)?;
+        let now = ptrace::getregs(self.thread.get())?;
         if now.eflags & RESUME_FLAG != 0 {
             ptrace::setregs(
-                self.thread,
+                self.thread.get(),
                 libc::user_regs_struct { eflags: now.eflags & !RESUME_FLAG, ..now },
             )?;
         }
@@ -54,7 +54,7 @@ impl Tracee {
 
     /// Runs the thread, and returns whether a debug register can stop it before its next instruction.
     pub(crate) fn traps_at_register(&self) -> nix::Result<bool> {
-        self.set_debug_register(ptrace::getregs(self.thread)?.rip)?;
+        self.set_debug_register(ptrace::getregs(self.thread.get())?.rip)?;
         Ok(matches!(self.run(0)?, Stop::Fault(libc::SIGTRAP)) && self.is_trap_of_register()?)
     }
 
@@ -64,12 +64,12 @@ impl Tracee {
 
     fn write_debug_register(&self, number: usize, value: u64) -> nix::Result<()> {
         let offset = offset_of!(libc::user, u_debugreg) + number * size_of::<u64>();
-        ptrace::write_user(self.thread, offset as ptrace::AddressType, value as libc::c_long)
+        ptrace::write_user(self.thread.get(), offset as ptrace::AddressType, value as libc::c_long)
     }
 
     /// After a [`Stop::Fault`] with SIGTRAP: whether a debug register was the cause.
     pub(crate) fn is_trap_of_register(&self) -> nix::Result<bool> {
-        Ok(ptrace::getsiginfo(self.thread)?.si_code == libc::TRAP_HWBKPT)
+        Ok(ptrace::getsiginfo(self.thread.get())?.si_code == libc::TRAP_HWBKPT)
     }
 
     /// Runs one instruction. Returns the stop that it causes, if any.

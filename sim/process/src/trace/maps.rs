@@ -1,11 +1,23 @@
 //! The real memory map of a process. The fields of a line are those of proc_pid_maps(5).
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::fs;
 use std::ops::Range;
 
 use nix::libc;
 
 use super::Tracee;
+
+thread_local! {
+    /// In a branch of a run: the inode and the name of the original of each copied file, by the copy's inode.
+    static ORIGINALS: RefCell<BTreeMap<u64, (u64, String)>> = const { RefCell::new(BTreeMap::new()) };
+}
+
+/// Lets the regions of a copy in memory show its original.
+pub(super) fn alias_inode(copy: u64, original: u64, name: &str) {
+    ORIGINALS.with_borrow_mut(|originals| originals.insert(copy, (original, name.to_owned())));
+}
 
 /// Adjacent pages with the same rights and the same source.
 pub(crate) struct Region {
@@ -20,7 +32,7 @@ pub(crate) struct Region {
 }
 
 impl Region {
-    fn parse(line: &str) -> Option<Self> {
+    pub(super) fn parse(line: &str) -> Option<Self> {
         let hexadecimal = |digits| u64::from_str_radix(digits, 16).ok();
         let fields = Vec::from_iter(line.splitn(6, ' '));
         let [addresses, rights, offset, _device, inode, name] = fields[..] else { return None };
@@ -32,6 +44,15 @@ impl Region {
             inode: inode.parse().ok()?,
             name: name.trim_start().to_owned(),
         })
+    }
+
+    fn with_original(mut self) -> Self {
+        let original = ORIGINALS.with_borrow(|originals| originals.get(&self.inode).cloned());
+        // A file of the host may have the same number.
+        if let Some(original) = original.filter(|_| self.is_of_supervisor()) {
+            (self.inode, self.name) = original;
+        }
+        self
     }
 
     fn continues(&self, earlier: &Self) -> bool {
@@ -75,7 +96,7 @@ impl Tracee {
     /// The regions of its process, in the order of their addresses. A dead process has none.
     pub(crate) fn regions(&self) -> Vec<Region> {
         let text = fs::read(self.proc_entry("maps")).unwrap_or_default();
-        String::from_utf8_lossy(&text).lines().filter_map(Region::parse).collect()
+        String::from_utf8_lossy(&text).lines().filter_map(Region::parse).map(Region::with_original).collect()
     }
 
     /// The regions as a guest may see them. Kernels differ in which neighbours they merge, so all are merged.

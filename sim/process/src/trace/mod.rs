@@ -16,6 +16,7 @@ mod stack;
 mod start;
 mod stores;
 mod sys;
+pub(crate) mod template;
 mod tracee;
 mod traps;
 mod vdso;

@@ -18,7 +18,7 @@ thread_local! {
 /// Keeps this thread and the guests that it starts on one core. A stop then wakes no other core, which halves its cost.
 pub(crate) struct CorePin {
     before: CpuSet,
-    _seat: UnixDatagram,
+    seat: RefCell<Option<UnixDatagram>>,
     /// They matter only while the thread and its guests share a core.
     _traps: Option<GuestTraps>,
 }
@@ -35,15 +35,23 @@ impl CorePin {
 
     fn new() -> io::Result<Self> {
         let before = sched_getaffinity(Pid::from_raw(0))?;
-        let current = sched_getcpu()?;
-        let mut allowed =
-            Vec::from_iter((0..CpuSet::count()).filter(|core| before.is_set(*core) == Ok(true)));
-        allowed.sort_by_key(|core| *core != current);
-        let (core, seat) = take_seat("seedbed-core", &allowed)?;
-        let mut only = CpuSet::new();
-        only.set(core)?;
-        sched_setaffinity(Pid::from_raw(0), &only)?;
-        Ok(Self { before, _seat: seat, _traps: GuestTraps::new() })
+        let seat = RefCell::new(Some(move_to_a_seat(&before)?));
+        Ok(Self { before, seat, _traps: GuestTraps::new() })
+    }
+
+    /// Frees this thread's core, because its guests will not run again.
+    pub(super) fn vacate() {
+        if let Some(pin) = CURRENT.with_borrow(Weak::upgrade) {
+            pin.seat.take();
+            let _ = sched_setaffinity(Pid::from_raw(0), &pin.before);
+        }
+    }
+
+    /// Takes a core again after [`vacate`](Self::vacate). The guests must follow.
+    pub(super) fn occupy() {
+        if let Some(pin) = CURRENT.with_borrow(Weak::upgrade) {
+            pin.seat.replace(move_to_a_seat(&pin.before).ok());
+        }
     }
 }
 
@@ -51,6 +59,18 @@ impl Drop for CorePin {
     fn drop(&mut self) {
         let _ = sched_setaffinity(Pid::from_raw(0), &self.before);
     }
+}
+
+/// Pins this thread to one of some cores.
+fn move_to_a_seat(cores: &CpuSet) -> io::Result<UnixDatagram> {
+    let current = sched_getcpu()?;
+    let mut allowed = Vec::from_iter((0..CpuSet::count()).filter(|core| cores.is_set(*core) == Ok(true)));
+    allowed.sort_by_key(|core| *core != current);
+    let (core, seat) = take_seat("seedbed-core", &allowed)?;
+    let mut only = CpuSet::new();
+    only.set(core)?;
+    sched_setaffinity(Pid::from_raw(0), &only)?;
+    Ok(seat)
 }
 
 /// Takes a seat on the first of the least crowded cores.

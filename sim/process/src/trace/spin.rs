@@ -51,7 +51,7 @@ impl Tracee {
         for _ in 0..=last {
             self.run_instruction()?;
         }
-        self.registers.set(ptrace::getregs(self.thread)?);
+        self.registers.set(ptrace::getregs(self.thread.get())?);
         Ok(Some(Stop::Spin(place[0])))
     }
 
@@ -70,7 +70,7 @@ impl Tracee {
     pub(crate) fn repeated_instructions(&self) -> nix::Result<Vec<u64>> {
         let mut visits = BTreeMap::new();
         for _ in 0..SAMPLE_STEPS {
-            let registers = ptrace::getregs(self.thread)?;
+            let registers = ptrace::getregs(self.thread.get())?;
             // The stack grows downwards.
             *visits.entry((Reverse(registers.rsp), registers.rip)).or_insert(0) += 1;
             if self.run_instruction()?.is_some() {
@@ -82,7 +82,7 @@ impl Tracee {
 
     /// Steps the thread until its registers repeat. `before_step` gets those before each instruction.
     fn turn(&self, mut before_step: impl FnMut(&user_regs_struct)) -> nix::Result<Turn> {
-        let mut registers = ptrace::getregs(self.thread)?;
+        let mut registers = ptrace::getregs(self.thread.get())?;
         let start = compared(&registers);
         let mut turn = Vec::new();
         while turn.len() < TURN_MAX {
@@ -90,7 +90,7 @@ impl Tracee {
             if let Some(stop) = self.run_instruction()? {
                 return Ok(Turn::Stopped(stop));
             }
-            registers = ptrace::getregs(self.thread)?;
+            registers = ptrace::getregs(self.thread.get())?;
             turn.push(compared(&registers));
             if turn.last() == Some(&start) {
                 return Ok(Turn::Closed(turn));
@@ -100,7 +100,7 @@ impl Tracee {
     }
 
     fn float_registers(&self) -> nix::Result<([u32; 32], [u32; 64])> {
-        let floats = ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread)?;
+        let floats = ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread.get())?;
         Ok((floats.st_space, floats.xmm_space))
     }
 }

@@ -27,6 +27,13 @@ use crate::abi::{Ptr, SignalEvent, TimeStruct as _, TimerSetting, Timespec};
 /// The stack limit decides where the kernel puts mappings, so it must not depend on the user's shell.
 pub(crate) const STACK_BYTES: u64 = 8 << 20;
 
+pub(super) const OPTIONS: Options = Options::PTRACE_O_EXITKILL
+    .union(Options::PTRACE_O_TRACESYSGOOD)
+    .union(Options::PTRACE_O_TRACESECCOMP)
+    .union(Options::PTRACE_O_TRACECLONE)
+    .union(Options::PTRACE_O_TRACEFORK)
+    .union(Options::PTRACE_O_TRACEEXEC);
+
 /// From `include/uapi/linux/binfmts.h`.
 const MAX_ARG_STRLEN: usize = 128 << 10;
 
@@ -95,14 +102,8 @@ impl Tracee {
         sys::start_traced(&mut command);
         let process = Pid::from_raw(command.spawn()?.id() as i32);
         let this = Self::adopt(process, process, page)?;
-        let options = Options::PTRACE_O_EXITKILL
-            | Options::PTRACE_O_TRACESYSGOOD
-            | Options::PTRACE_O_TRACESECCOMP
-            | Options::PTRACE_O_TRACECLONE
-            | Options::PTRACE_O_TRACEFORK
-            | Options::PTRACE_O_TRACEEXEC;
         // The process has inherited the signal mask of Seedbed's own parent.
-        let prepared = ptrace::setoptions(process, options)
+        let prepared = ptrace::setoptions(process, OPTIONS)
             .and_then(|()| this.set_blocked_signals(0))
             .and_then(|()| this.prepare_image(image, Some(filter)));
         if prepared.is_err() {
@@ -195,7 +196,7 @@ impl Tracee {
         arguments[0] |= if is_thread { 0 } else { libc::CLONE_PARENT as u64 };
         let thread = Pid::from_raw(self.call(Sysno::clone, arguments)? as i32);
         let child =
-            Self::adopt(if is_thread { self.process } else { thread }, thread, Rc::clone(&self.page))?;
+            Self::adopt(if is_thread { self.process.get() } else { thread }, thread, Rc::clone(&self.page))?;
         // The child has inherited the arguments of the injected call, but relies on those of the guest's own.
         let user_regs_struct { rsp, fs_base, .. } = child.registers.get();
         child.registers.set(user_regs_struct { rsp, fs_base, ..self.registers.get() });
@@ -209,7 +210,7 @@ impl Tracee {
     /// Turns a stub that has just started into its image.
     /// Only the first image needs the seccomp filter. Later ones inherit it.
     fn prepare_image(&self, image: &Image<'_>, filter: Option<&[sock_filter]>) -> nix::Result<()> {
-        let entry = ptrace::getregs(self.thread)?;
+        let entry = ptrace::getregs(self.thread.get())?;
         // The stub's instruction makes our calls, until our vDSO is there.
         self.registers.set(user_regs_struct { rip: entry.rip + SYSCALL_BYTES, ..entry });
         self.map_page(entry.rsp)?;
@@ -260,7 +261,7 @@ impl Tracee {
     }
 
     /// Stops the process after each [`WATCHDOG_PERIOD`] of its CPU time. No guest can block SIGSTOP, and `run` drops it.
-    fn start_watchdog(&self) -> nix::Result<()> {
+    pub(super) fn start_watchdog(&self) -> nix::Result<()> {
         let event = SignalEvent::new(libc::SIGSTOP, 0);
         let event_at = self.page.stage(bytes_of(&event));
         let id_at = event_at + size_of::<SignalEvent>() as u64;

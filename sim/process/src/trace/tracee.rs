@@ -26,7 +26,7 @@ use crate::abi::{Limit, Ptr, SignalRecord};
 /// The length of the instruction `syscall`.
 pub(super) const SYSCALL_BYTES: u64 = 2;
 /// In `orig_rax`: the kernel neither runs nor restarts a call.
-const NO_CALL: u64 = u64::MAX;
+pub(super) const NO_CALL: u64 = u64::MAX;
 /// The kernel's private error for a `clone` that met a signal (`linux/errno.h`).
 const ERESTARTNOINTR: i64 = 513;
 
@@ -43,15 +43,16 @@ pub(crate) enum Stop {
 }
 
 pub(crate) struct Tracee {
-    pub(super) process: Pid,
-    pub(super) thread: Pid,
+    /// The real ids. A [branch](super::template) of the run has other ones.
+    pub(super) process: Cell<Pid>,
+    pub(super) thread: Cell<Pid>,
     pub(super) page: Rc<SharedPage>,
     /// The registers at the thread's own latest stop. Injected calls change the real ones, but not these.
     pub(super) registers: Cell<user_regs_struct>,
     /// Those of its image. The real kernel knows only those of the stub.
     pub(super) auxiliary_values: RefCell<Vec<AuxiliaryValue>>,
     /// The thread is stopped before a call, which would run if it resumed. Otherwise it is stopped after one.
-    is_at_entry: Cell<bool>,
+    pub(super) is_at_entry: Cell<bool>,
     /// The signal that is pending in the real kernel, and the record that its handler must see.
     sent_signal: RefCell<Option<(i32, SignalRecord)>>,
     /// The thread is gone, and its number may belong to a stranger.
@@ -66,8 +67,8 @@ impl Tracee {
         }
         let registers = Cell::new(ptrace::getregs(thread)?);
         Ok(Self {
-            process,
-            thread,
+            process: Cell::new(process),
+            thread: Cell::new(thread),
             page,
             registers,
             auxiliary_values: RefCell::default(),
@@ -80,8 +81,8 @@ impl Tracee {
     /// Resumes the thread until its next stop, and returns the status.
     fn step(&self, until: Until, signal: i32) -> nix::Result<i32> {
         traps::renew();
-        sys::resume(self.thread, until, signal)?;
-        let status = sys::wait(self.thread)?;
+        sys::resume(self.thread.get(), until, signal)?;
+        let status = sys::wait(self.thread.get())?;
         self.is_reaped.set(!libc::WIFSTOPPED(status));
         if self.is_reaped.get() { Err(Errno::ESRCH) } else { Ok(status) }
     }
@@ -100,7 +101,7 @@ impl Tracee {
         loop {
             let status = self.step(until, std::mem::take(&mut deliver))?;
             let signal = libc::WSTOPSIG(status);
-            let mut now = ptrace::getregs(self.thread)?;
+            let mut now = ptrace::getregs(self.thread.get())?;
             if status >> 16 == libc::PTRACE_EVENT_SECCOMP {
                 self.registers.set(now);
                 self.is_at_entry.set(true);
@@ -108,7 +109,7 @@ impl Tracee {
                 return Ok(Some(Stop::Call { number: now.orig_rax, arguments }));
             }
             self.is_at_entry.set(false);
-            let code = ptrace::getsiginfo(self.thread)?.si_code;
+            let code = ptrace::getsiginfo(self.thread.get())?.si_code;
             let sent = *self.sent_signal.borrow();
             match signal {
                 libc::SIGSTOP if until == Until::Event => return Ok(Some(Stop::Watchdog(now.rip))),
@@ -122,7 +123,7 @@ impl Tracee {
                 _ if let Some((_, record)) =
                     sent.filter(|(sent, _)| *sent == signal && code == libc::SI_TKILL) =>
                 {
-                    sys::set_signal_record(self.thread, &record)?;
+                    sys::set_signal_record(self.thread.get(), &record)?;
                     self.sent_signal.take();
                     deliver = signal;
                 }
@@ -131,7 +132,7 @@ impl Tracee {
                         && cpu::emulate(&self.read_some(now.rip, 3), &mut now, &self.page) =>
                 {
                     now.eflags &= !RESUME_FLAG;
-                    ptrace::setregs(self.thread, now)?;
+                    ptrace::setregs(self.thread.get(), now)?;
                 }
                 libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE | libc::SIGTRAP if code > 0 => {
                     return Ok(Some(Stop::Fault(signal)));
@@ -150,7 +151,7 @@ impl Tracee {
                 // The other stops are events of seccomp, `clone` and `exec`, and signals that `run` would drop too.
                 stops -= u8::from(libc::WSTOPSIG(self.step(Until::Call, 0)?) == libc::SIGTRAP | 0x80);
             }
-            match ptrace::getregs(self.thread)?.rax as i64 {
+            match ptrace::getregs(self.thread.get())?.rax as i64 {
                 result if result == -ERESTARTNOINTR => {}
                 error @ -4095..0 => return Err(Errno::from_raw(-error as i32)),
                 result => return Ok(result as u64),
@@ -160,22 +161,22 @@ impl Tracee {
 
     /// After a [`Stop::Fault`] with SIGSEGV: the address that the instruction could not access.
     pub(crate) fn fault_address(&self) -> nix::Result<u64> {
-        sys::fault_address(self.thread)
+        sys::fault_address(self.thread.get())
     }
 
     /// After a [`Stop::Fault`]: the address of the instruction.
     pub(crate) fn instruction_address(&self) -> nix::Result<u64> {
-        Ok(ptrace::getregs(self.thread)?.rip)
+        Ok(ptrace::getregs(self.thread.get())?.rip)
     }
 
     /// Lets `inject` make [calls](Self::call) after a [`Stop::Fault`]. The thread then repeats its instruction.
     pub(crate) fn at_fault<T>(&self, inject: impl FnOnce() -> nix::Result<T>) -> nix::Result<T> {
-        let faulted = ptrace::getregs(self.thread)?;
+        let faulted = ptrace::getregs(self.thread.get())?;
         self.registers.set(faulted);
         self.borrow_instruction();
         let result = inject();
         self.registers.set(faulted);
-        ptrace::setregs(self.thread, faulted)?;
+        ptrace::setregs(self.thread.get(), faulted)?;
         result
     }
 
@@ -189,13 +190,13 @@ impl Tracee {
     pub(crate) fn complete(&self) -> nix::Result<()> {
         while libc::WSTOPSIG(self.step(Until::Call, 0)?) != libc::SIGTRAP | 0x80 {}
         self.is_at_entry.set(false);
-        self.registers.set(ptrace::getregs(self.thread)?);
+        self.registers.set(ptrace::getregs(self.thread.get())?);
         Ok(())
     }
 
     /// Sets a soft limit of a real process, which may be another one of the machine.
     pub(crate) fn set_limit(&self, of: &Self, resource: u32, soft: u64) -> nix::Result<()> {
-        let process = of.process.as_raw() as u64;
+        let process = of.process.get().as_raw() as u64;
         let address = self.page.stage(&[]);
         self.call(Sysno::prlimit64, [process, resource.into(), 0, address, 0, 0])?;
         let Limit { hard, .. } = self.load(Ptr::new(address))?;
@@ -204,7 +205,7 @@ impl Tracee {
     }
 
     pub(crate) fn set_blocked_signals(&self, mask: u64) -> nix::Result<()> {
-        sys::set_blocked_signals(self.thread, mask)
+        sys::set_blocked_signals(self.thread.get(), mask)
     }
 
     /// Sets the registers for an injected call. Returns how many stops at calls it takes.
@@ -222,7 +223,7 @@ impl Tracee {
             call.rip -= SYSCALL_BYTES;
             2
         };
-        ptrace::setregs(self.thread, call).map(|()| stops)
+        ptrace::setregs(self.thread.get(), call).map(|()| stops)
     }
 
     /// Sets the result of the thread's own call. An error is its negated number.
@@ -230,9 +231,9 @@ impl Tracee {
         let registers = user_regs_struct { orig_rax: NO_CALL, rax: result, ..self.registers.get() };
         if self.is_at_entry.get() {
             // No call was injected, so the other registers are still the thread's own.
-            sys::set_general_registers(self.thread, registers)
+            sys::set_general_registers(self.thread.get(), registers)
         } else {
-            ptrace::setregs(self.thread, registers)
+            ptrace::setregs(self.thread.get(), registers)
         }
     }
 
@@ -240,13 +241,16 @@ impl Tracee {
     pub(crate) fn repeat(&self) -> nix::Result<()> {
         let call = self.registers.get();
         let rip = call.rip - SYSCALL_BYTES;
-        ptrace::setregs(self.thread, user_regs_struct { orig_rax: NO_CALL, rax: call.orig_rax, rip, ..call })
+        ptrace::setregs(
+            self.thread.get(),
+            user_regs_struct { orig_rax: NO_CALL, rax: call.orig_rax, rip, ..call },
+        )
     }
 
     /// Sends a signal. The thread is stopped, so its handler runs exactly when it resumes.
     pub(crate) fn send_signal(&self, signal: i32, record: SignalRecord) -> nix::Result<()> {
         self.sent_signal.replace(Some((signal, record)));
-        sys::send_signal(self.process, self.thread, signal)
+        sys::send_signal(self.process.get(), self.thread.get(), signal)
     }
 
     /// The signal whose handler runs when the thread resumes.
@@ -256,7 +260,7 @@ impl Tracee {
 
     /// The signal mask. Bit 0 is signal 1.
     pub(crate) fn blocked_signals(&self) -> u64 {
-        sys::blocked_signals(self.thread).unwrap_or(0)
+        sys::blocked_signals(self.thread.get()).unwrap_or(0)
     }
 
     /// The signals for which the real kernel has a handler (`SigCgt` in proc_pid_status(5)).
@@ -278,13 +282,13 @@ impl Tracee {
     /// Kills the thread's whole process. Each of its threads must then be [reaped](Self::reap), the first one last.
     pub(crate) fn kill_process(&self) {
         if !self.is_reaped.get() {
-            let _ = sys::send_signal(self.process, self.thread, libc::SIGKILL);
+            let _ = sys::send_signal(self.process.get(), self.thread.get(), libc::SIGKILL);
         }
     }
 
     pub(crate) fn reap(&self) {
         while !self.is_reaped.get() {
-            self.is_reaped.set(!sys::wait(self.thread).is_ok_and(|status| libc::WIFSTOPPED(status)));
+            self.is_reaped.set(!sys::wait(self.thread.get()).is_ok_and(|status| libc::WIFSTOPPED(status)));
         }
     }
 
@@ -292,7 +296,7 @@ impl Tracee {
     pub(crate) fn read_some(&self, address: u64, len: usize) -> Vec<u8> {
         let mut bytes = vec![0; len];
         let remote = [RemoteIoVec { base: address as usize, len }];
-        let read = process_vm_readv(self.thread, &mut [IoSliceMut::new(&mut bytes)], &remote);
+        let read = process_vm_readv(self.thread.get(), &mut [IoSliceMut::new(&mut bytes)], &remote);
         bytes.truncate(read.unwrap_or(0));
         bytes
     }
@@ -313,7 +317,7 @@ impl Tracee {
 
     pub(crate) fn write(&self, address: u64, bytes: &[u8]) -> nix::Result<()> {
         let remote = [RemoteIoVec { base: address as usize, len: bytes.len() }];
-        match process_vm_writev(self.thread, &[IoSlice::new(bytes)], &remote) {
+        match process_vm_writev(self.thread.get(), &[IoSlice::new(bytes)], &remote) {
             Ok(written) if written == bytes.len() => Ok(()),
             _ => Err(Errno::EFAULT),
         }
@@ -367,7 +371,7 @@ impl Tracee {
 
     /// The path of an entry in the real `/proc` of this thread.
     pub(crate) fn proc_entry(&self, name: &str) -> String {
-        format!("/proc/{}/{name}", self.thread)
+        format!("/proc/{}/{name}", self.thread.get())
     }
 }
 

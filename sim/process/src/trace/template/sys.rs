@@ -1,0 +1,121 @@
+//! The calls of templates that need `unsafe`, and their nearest relatives.
+
+#![expect(unsafe_code, reason = "each block has its proof")]
+
+use std::fs::{self, File};
+use std::io::{self, IoSlice, IoSliceMut};
+use std::os::fd::{AsRawFd, FromRawFd, RawFd};
+use std::os::unix::net::UnixStream;
+
+use nix::errno::Errno;
+use nix::libc::{self, c_uint};
+use nix::sys::prctl::set_pdeathsig;
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::signal::Signal;
+use nix::sys::socket::{ControlMessage, ControlMessageOwned, MsgFlags, recvmsg, sendmsg};
+use nix::unistd::{ForkResult, Pid, fork, getpid, getppid};
+
+use crate::trace::Region;
+
+/// From `include/uapi/linux/elf.h`.
+const NT_X86_XSTATE: usize = 0x202;
+/// The state takes 11 008 bytes on a processor with AMX (Linux's `Documentation/arch/x86/xstate.rst`).
+const EXTENDED_STATE_BYTES_MAX: usize = 16 << 10;
+
+/// One of the two processes after a fork.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum ForkSide {
+    /// The process that has forked.
+    Parent,
+    /// The new process.
+    Child,
+}
+
+/// Forks this process. The child dies with its parent.
+///
+/// # Errors
+/// If this process has a second thread, or the host refuses.
+pub fn fork_process() -> io::Result<ForkSide> {
+    if fs::read_dir("/proc/self/task")?.count() != 1 {
+        return Err(io::Error::other("only a process with one thread may fork"));
+    }
+    let parent = getpid();
+    // SAFETY: this is the only thread, and it has started no other since the count. So no lock is held by a thread
+    // that the child lacks, and the child may run any code (fork(2)).
+    if let ForkResult::Parent { .. } = unsafe { fork() }? {
+        return Ok(ForkSide::Parent);
+    }
+    // The parent may have died before the request.
+    if set_pdeathsig(Signal::SIGKILL).is_err() || getppid() != parent {
+        std::process::exit(1);
+    }
+    Ok(ForkSide::Child)
+}
+
+/// Passes a stream to the process at the other end of `channel`.
+///
+/// # Errors
+/// If that process has ended.
+pub fn send_stream(channel: &UnixStream, stream: UnixStream) -> io::Result<()> {
+    let descriptors = [stream.as_raw_fd()];
+    let rights = [ControlMessage::ScmRights(&descriptors)];
+    // A stream carries descriptors only along with a byte (unix(7)).
+    sendmsg::<()>(channel.as_raw_fd(), &[IoSlice::new(&[0])], &rights, MsgFlags::MSG_NOSIGNAL, None)?;
+    Ok(())
+}
+
+/// Waits for the next stream from [`send_stream`]. `None` once the channel has closed.
+pub fn receive_stream(channel: &UnixStream) -> Option<UnixStream> {
+    let mut byte = [0];
+    let mut parts = [IoSliceMut::new(&mut byte)];
+    let mut room = nix::cmsg_space!(RawFd);
+    let flags = MsgFlags::MSG_CMSG_CLOEXEC;
+    let message = recvmsg::<()>(channel.as_raw_fd(), &mut parts, Some(&mut room), flags).ok()?;
+    let ControlMessageOwned::ScmRights(descriptors) = message.cmsgs().ok()?.next()? else { return None };
+    // SAFETY: the kernel has just made this descriptor for us, so nothing else owns it.
+    Some(unsafe { UnixStream::from_raw_fd(*descriptors.first()?) })
+}
+
+/// Makes a descriptor of a file in memory lead to a copy of that file.
+pub(super) fn redirect(descriptor: RawFd, copy: &File) -> nix::Result<()> {
+    // SAFETY: the descriptor stays open throughout (dup(2)), so its owner still closes it once. That owner finds the
+    // same bytes.
+    Errno::result(unsafe { libc::dup3(copy.as_raw_fd(), descriptor, libc::O_CLOEXEC) }).map(drop)
+}
+
+/// Maps the copy of a file over a shared region of this process that shows the original.
+pub(super) fn map_over(region: &Region, copy: &File) -> nix::Result<()> {
+    let address = region.addresses.start as *mut libc::c_void;
+    let len = (region.addresses.end - region.addresses.start) as usize;
+    let flags = libc::MAP_SHARED | libc::MAP_FIXED;
+    let offset = region.offset as i64;
+    // SAFETY: the supervisor shares only the clocks of its machines, and those live as long as the frozen run. The new
+    // mapping has the same addresses, rights and bytes. No other thread exists that could see the change.
+    let mapped = unsafe { libc::mmap(address, len, region.protection(), flags, copy.as_raw_fd(), offset) };
+    if mapped == libc::MAP_FAILED { Err(Errno::last()) } else { Ok(()) }
+}
+
+/// The registers that `XSAVE` stores.
+pub(super) fn extended_state(thread: Pid) -> nix::Result<Vec<u8>> {
+    let mut state = vec![0; EXTENDED_STATE_BYTES_MAX];
+    let len = transfer_extended_state(libc::PTRACE_GETREGSET as c_uint, thread, &mut state)?;
+    state.truncate(len);
+    Ok(state)
+}
+
+pub(super) fn set_extended_state(thread: Pid, state: &[u8]) -> nix::Result<()> {
+    transfer_extended_state(libc::PTRACE_SETREGSET as c_uint, thread, &mut state.to_vec()).map(drop)
+}
+
+fn transfer_extended_state(request: c_uint, thread: Pid, state: &mut [u8]) -> nix::Result<usize> {
+    let mut part = libc::iovec { iov_base: state.as_mut_ptr().cast(), iov_len: state.len() };
+    // SAFETY: both requests access at most `iov_len` bytes of `state`, and write the length to `part` (ptrace(2)).
+    Errno::result(unsafe { libc::ptrace(request as _, thread.as_raw(), NT_X86_XSTATE, &raw mut part) })?;
+    Ok(part.iov_len)
+}
+
+pub(super) fn peak_resident_bytes() -> u64 {
+    // The unit is KiB (getrusage(2)).
+    getrusage(UsageWho::RUSAGE_SELF).map_or(0, |usage| usage.max_rss() as u64) << 10
+}
