@@ -3,7 +3,7 @@
 //! `subject.rs` finds that value. The other modules offer steps, and the most relevant ones fill the story.
 //!
 //! The search covers only the latest 32 MiB of file writes, at most 64 KiB of each write, and at most 2 000 characters
-//! of each request. A fault is among the likeliest causes only if data lead from it to the failure.
+//! of each request. A fault counts as a likely cause only if the failure involves data that it has affected.
 
 mod datagrams;
 mod output;
