@@ -31,6 +31,7 @@ mod properties;
 mod real_systems;
 mod scenarios;
 mod show;
+mod snapshots;
 mod stack;
 mod stopwatch;
 mod term;
@@ -65,7 +66,7 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
     if testbed::sweep::isolated::is_child() {
         return limits::serve_isolated_run();
     }
-    if let Some(exit) = commands::test::suite::serve_capture() {
+    if let Some(exit) = snapshots::serve().or_else(commands::test::suite::serve_capture) {
         return exit;
     }
     let exit = match stack::own_shortage() {
@@ -75,6 +76,7 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
         }
         None => run(),
     };
+    snapshots::close();
     // This must not depend on parsing, because a usage error has another code too.
     let is_maelstrom = std::env::args_os().nth(1).is_some_and(|command| command == "maelstrom");
     ExitCode::from(if is_maelstrom { commands::maelstrom::exit_code(exit) } else { exit as u8 })

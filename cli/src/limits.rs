@@ -6,10 +6,12 @@ use std::time::Duration;
 use cpu_time::ThreadTime;
 use testbed::Exceeded;
 use testbed::commands::guest_cpu_time;
+use testbed::snapshots::Snapshots;
 
 use crate::args::LimitArgs;
 use crate::memory;
 use crate::problem::Problem;
+use crate::snapshots;
 use crate::stopwatch::Stopwatch;
 
 /// The minimum interval between memory measurements. Their cost grows with memory use, so they are also limited to `1 /
@@ -40,6 +42,11 @@ impl Limits {
             return Err(Problem::MemoryNotCounted);
         }
         Ok(Self { time: args.timeout, memory: args.memory, jobs: jobs as u64 })
+    }
+
+    /// The snapshots that runs may use. The memory of a branch is not counted, so a limit on it excludes them.
+    pub(crate) fn snapshots(self) -> Option<&'static Snapshots> {
+        snapshots::shared().filter(|_| self.memory.is_none())
     }
 
     /// The callback for [`testbed::run_spec_within`]. The run must start now, from this thread.

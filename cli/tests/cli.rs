@@ -53,6 +53,8 @@ mod regressions;
 mod shards;
 #[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
 mod shelf;
+#[cfg(all(target_os = "linux", target_arch = "x86_64", feature = "commands"))]
+mod snapshots;
 #[cfg(feature = "sql")]
 mod sql;
 mod storage;

@@ -11,7 +11,7 @@ use run::{RunContext, RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
 use timeline::Sentence;
 
-use crate::batch::{RunLimits, Runner};
+use crate::batch::{EndingReading, RunLimits, Runner};
 use crate::plan::Kind;
 use crate::report::{DataLoss, Ending, Fact, FindingKind, FiredFault, LostWrite, Violation};
 use crate::scenario::KnownFinding;
@@ -76,9 +76,9 @@ fn without_faults(spec: &RunSpec) -> RunSpec {
 }
 
 fn experiment(limits: &RunLimits<'_>, spec: &RunSpec, signature: &str) -> Experiment {
-    match limits.run(spec, RunContext::default()).map(|run| run.ending) {
-        Ok(Ending::Violation(violation)) if violation.signature == signature => Experiment::FailsAlike,
-        Ok(Ending::Passed) => Experiment::Passes,
+    match limits.read(spec, &EndingReading) {
+        Ending::Violation(violation) if violation.signature == signature => Experiment::FailsAlike,
+        Ending::Passed => Experiment::Passes,
         _ => Experiment::Undecided,
     }
 }

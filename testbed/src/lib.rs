@@ -44,6 +44,7 @@ pub mod scenario;
 mod shelf;
 pub mod show;
 pub mod shrink;
+pub mod snapshots;
 pub mod sweep;
 #[doc(hidden)]
 pub mod timing;

@@ -239,6 +239,7 @@ impl<'a> Search<'a> {
             if !shrinks {
                 return Tried::WithoutFaults(try_without_faults(runner.limits(), &spec, &signature));
             }
+            let runner = runner.with_snapshots(limits.snapshots());
             // A fault may only have shifted a program's random draws. Another seed then needs none.
             let needs_no_fault = |spec: &RunSpec| {
                 try_without_faults(runner.limits(), spec, &signature) == Experiment::FailsAlike

@@ -47,6 +47,7 @@ pub use compat::SystemUnderTest;
 pub use harness::Harness;
 pub use harness::context::{RunContext, RunResult, TraceSink};
 pub use harness::recording::NotRecorded;
+pub use harness::started::StartedRun;
 pub use harness::system::{
     Laggard, Phases, Recovery, Remains, Review, System, SystemProfile, inject, inject_fault, node_taken_down,
 };

@@ -32,8 +32,8 @@ use checker::models::AnyModel;
 use harness::plan::{KINDS, KindInfo};
 
 pub use self::run::{
-    check_pattern, check_test_folder, examine_host, guest_cpu_time, missing_program, named_files, run,
-    run_with_setup,
+    Snapshots, check_pattern, check_test_folder, examine_host, guest_cpu_time, is_snapshot_server,
+    missing_program, named_files, run, run_with_setup, serve_snapshots,
 };
 use crate::model::Service;
 pub use crate::template::{

@@ -9,6 +9,7 @@ use harness::report::limit::{Ask, Unfinished};
 use harness::spec::CommandSpec;
 use harness::{RunContext, RunResult, RunSpec};
 use programs::Testbed;
+use serde_json::Value;
 
 /// Always fails.
 ///
@@ -72,4 +73,45 @@ pub fn run_with_setup(
     exceeded: &mut Ask<'_>,
 ) -> Result<RunResult, Unfinished> {
     run(spec, context, exceeded)
+}
+
+/// No run has one.
+pub struct Snapshots(());
+
+impl Snapshots {
+    /// Never calls its argument.
+    pub fn new(_: impl Fn(&str) + Send + Sync + 'static) -> Self {
+        Self(())
+    }
+
+    /// Never.
+    pub fn fit(&self, _: &RunSpec) -> bool {
+        false
+    }
+
+    /// Leaves each run to the caller.
+    pub fn run<T>(&self, _: &RunSpec, _: Value, _: &mut Ask<'_>) -> Option<T> {
+        None
+    }
+
+    /// Has nothing to give up.
+    pub fn abandon(&self, _: &str) {}
+
+    /// Has no process to end.
+    pub fn close(&self) {}
+}
+
+/// Never.
+pub fn is_snapshot_server() -> bool {
+    false
+}
+
+/// Has nothing to serve.
+///
+/// # Errors
+/// None.
+pub fn serve_snapshots(
+    _: fn(Value, &RunSpec, Result<RunResult, Unfinished>) -> serde_json::Result<Value>,
+) -> std::io::Result<()> {
+    Ok(())
 }

@@ -15,6 +15,7 @@
 //!
 //! This module starts no thread, reads no clock and handles no signal. The caller supplies all three.
 
+mod reading;
 #[cfg(test)]
 pub(crate) mod tests;
 mod workers;
@@ -25,13 +26,16 @@ use std::ops::ControlFlow;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard};
 
+use run::commands::Snapshots;
 use run::limit::{Ask, Exceeded, Unfinished};
 use run::{RunContext, RunResult, RunSpec};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use sim::Digest;
 
 use crate::registry::run_spec_within;
 
+pub(crate) use reading::{EndingReading, NamedReading, Reading};
 pub use workers::{InTurn, Shared, Workers};
 
 /// The part of a run that a search reads. It must survive a round trip through JSON.
@@ -50,6 +54,7 @@ pub struct Runner<'a> {
 pub struct RunLimits<'a> {
     watch: Box<dyn Fn() -> Box<Ask<'a>> + Sync + 'a>,
     is_interrupted: Box<dyn Fn() -> bool + Sync + 'a>,
+    snapshots: Option<&'a Snapshots>,
 }
 
 /// The end of a batch that was read in order.
@@ -65,7 +70,11 @@ pub struct BatchEnd<R> {
 impl<'a> Runner<'a> {
     /// A runner without limits, which nothing interrupts.
     pub fn new(workers: &'a dyn Workers) -> Self {
-        let limits = RunLimits { watch: Box::new(|| Box::new(|| None)), is_interrupted: Box::new(|| false) };
+        let limits = RunLimits {
+            watch: Box::new(|| Box::new(|| None)),
+            is_interrupted: Box::new(|| false),
+            snapshots: None,
+        };
         Self { workers, limits, on_progress: Mutex::new(Box::new(|| ())) }
     }
 
@@ -83,6 +92,14 @@ impl<'a> Runner<'a> {
     #[must_use]
     pub fn with_interruption(mut self, is_interrupted: impl Fn() -> bool + Sync + 'a) -> Self {
         self.limits.is_interrupted = Box::new(is_interrupted);
+        self
+    }
+
+    /// Lets runs continue from snapshots. Those runs are in other processes, so a limit on this thread's memory or CPU
+    /// time does not see them.
+    #[must_use]
+    pub fn with_snapshots(mut self, snapshots: Option<&'a Snapshots>) -> Self {
+        self.limits.snapshots = snapshots;
         self
     }
 
@@ -197,6 +214,34 @@ impl<'a> RunLimits<'a> {
         run_spec_within(spec, context, &mut self.watch())
     }
 
+    /// Carries out a run without observers, from a snapshot if it can have one.
+    pub(crate) fn read<R: Reading>(&self, spec: &RunSpec, reading: &R) -> R::Facts {
+        let of_branch =
+            |snapshots: &Snapshots| snapshots.run(spec, NamedReading::value_of(reading), &mut self.watch());
+        let facts = self.snapshots_for(spec).and_then(of_branch);
+        facts.unwrap_or_else(|| reading.read(spec, self.run(spec, RunContext::default())))
+    }
+
+    /// The snapshots that [`read`](Self::read) would try for a spec.
+    pub(crate) fn snapshots_for(&self, spec: &RunSpec) -> Option<&Snapshots> {
+        self.snapshots.filter(|snapshots| snapshots.fit(spec))
+    }
+
+    /// Whether a run from the start has the digest that [`read`](Self::read) has found. Otherwise no further run uses a
+    /// snapshot.
+    pub(crate) fn confirms(&self, spec: &RunSpec, digest: Digest) -> bool {
+        let Some(snapshots) = self.snapshots_for(spec) else { return true };
+        let mut context = RunContext::default();
+        context.earlier_digest = Some(digest);
+        let differs = self.run(spec, context).is_ok_and(|run| run.report.digest != digest);
+        // A signal may have spoilt the run.
+        let is_refuted = differs && !self.is_interrupted();
+        if is_refuted {
+            snapshots.abandon(DIFFERS_FROM_SNAPSHOT);
+        }
+        !is_refuted
+    }
+
     /// The callback for a run that starts now, on this thread.
     pub fn watch(&self) -> impl FnMut() -> Option<Exceeded> + use<'_, 'a> {
         let mut exceeded = (self.watch)();
@@ -234,6 +279,8 @@ impl<R, E, F: FnMut(R)> ResultOrder<R, E, F> {
         }
     }
 }
+
+pub(crate) const DIFFERS_FROM_SNAPSHOT: &str = "a run has gone differently without its snapshot";
 
 const POISONED: &str = "a worker panicked while it held a lock of its batch";
 

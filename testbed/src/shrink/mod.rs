@@ -39,7 +39,6 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use contract::Time;
-use run::RunContext;
 
 use crate::batch::Runner;
 use crate::fingerprint::Fingerprints;
@@ -49,13 +48,13 @@ use crate::scenario::{KnownFinding, Source};
 use crate::spec::RunSpec;
 use crate::trail::Trail;
 use search::{FailingRun, ShrinkSearch};
-use summary::FailureSummary;
 
 pub use crate::batch::{InTurn, Shared, Workers};
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{Shrunk, shrink};
 pub(crate) use cut::lacks_work;
 pub(crate) use search::passes_without_its_bug;
+pub(crate) use summary::FailureReading;
 
 /// How much work shrinking may cost.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -195,11 +194,18 @@ pub fn shrink_on(
     effort: Effort,
     mut proceed: impl FnMut(ShrunkRun) -> bool,
 ) -> Result<ShrunkRun, Ending> {
-    let run = runner.limits().run(spec, RunContext::default()).map_err(Ending::Limit)?;
-    let first = FailingRun::new(spec.clone(), FailureSummary::of(spec, run, known)?);
-    let mut search = ShrinkSearch::new(first, known, effort, runner, &mut proceed);
-    search.exhaust();
-    Ok(search.result())
+    let reading = FailureReading { known: known.to_vec() };
+    // A result that is refuted ends the use of snapshots, so there are at most two turns.
+    loop {
+        let (_, failure) = runner.limits().read(spec, &reading);
+        let first = FailingRun::new(spec.clone(), *failure?);
+        let mut search = ShrinkSearch::new(first, &reading, effort, runner, &mut proceed);
+        search.exhaust();
+        let shrunk = search.result();
+        if runner.limits().confirms(&shrunk.spec, shrunk.report.digest) {
+            return Ok(shrunk);
+        }
+    }
 }
 
 /// The maximum number of draws before the first success.

@@ -7,12 +7,11 @@ use run::{RunContext, RunSpec};
 use serde::{Deserialize, Serialize};
 
 use super::cut::lacks_work;
-use super::summary::FailureSummary;
+use super::summary::{FailureReading, FailureSummary};
 use super::weight::least;
 use super::{Effort, ShrunkRun, Size};
-use crate::batch::{RunLimits, Runner};
+use crate::batch::{EndingReading, RunLimits, Runner};
 use crate::report::Violation;
-use crate::scenario::KnownFinding;
 
 /// The number of specs per batch. The result depends neither on this nor on the workers, because only the first success
 /// in order counts.
@@ -64,7 +63,7 @@ pub(super) struct ShrinkSearch<'a, 'r> {
     pub(super) best: FailingRun,
     /// The violation of the original run.
     pub(super) violation: Violation,
-    known: &'a [KnownFinding],
+    reading: &'a FailureReading,
     pub(super) stopped: bool,
     pub(super) runs: u64,
     events: u64,
@@ -83,7 +82,7 @@ pub(super) struct ShrinkSearch<'a, 'r> {
 impl<'a, 'r> ShrinkSearch<'a, 'r> {
     pub(super) fn new(
         best: FailingRun,
-        known: &'a [KnownFinding],
+        reading: &'a FailureReading,
         effort: Effort,
         runner: &'a Runner<'r>,
         proceed: &'a mut dyn FnMut(ShrunkRun) -> bool,
@@ -94,7 +93,7 @@ impl<'a, 'r> ShrinkSearch<'a, 'r> {
             before: best.size(),
             violation: best.violation.clone(),
             best,
-            known,
+            reading,
             stopped: false,
             runs: 0,
             events: 0,
@@ -129,13 +128,13 @@ impl<'a, 'r> ShrinkSearch<'a, 'r> {
     }
 
     fn batch(&mut self, specs: &[RunSpec]) -> Option<usize> {
-        let Self { best, known, tried, bug_decides, .. } = &*self;
+        let Self { best, reading, tried, bug_decides, .. } = &*self;
         let attempts = self.runner.collect(
             specs.iter(),
             |spec, limits| {
                 // A spec that cannot be lighter needs no run.
                 let is_useless = tried.contains(spec) || least(spec) >= best.weight;
-                (!is_useless).then(|| attempt(spec, best, known, *bug_decides, limits))
+                (!is_useless).then(|| attempt(spec, best, reading, *bug_decides, limits))
             },
             |attempt| attempt.as_ref().is_some_and(|attempt| attempt.better.is_some()),
         );
@@ -190,16 +189,12 @@ pub(crate) fn passes_without_its_bug(spec: &RunSpec, limits: &RunLimits<'_>) -> 
 fn attempt(
     spec: &RunSpec,
     best: &FailingRun,
-    known: &[KnownFinding],
+    reading: &FailureReading,
     bug_decides: bool,
     limits: &RunLimits<'_>,
 ) -> ShrinkAttempt {
-    let Ok(run) = limits.run(spec, RunContext::default()) else {
-        // An aborted run does not count its events, so it costs its whole budget.
-        return ShrinkAttempt { events: spec.events, better: None };
-    };
-    let events = run.report.world.events;
-    let ending_of = |spec: &RunSpec| Some(limits.run(spec, RunContext::default()).ok()?.ending);
+    let (events, failure) = limits.read(spec, reading);
+    let ending_of = |spec: &RunSpec| Some(limits.read(spec, &EndingReading));
     let is_cut_too_short = || spec.until < best.spec.until && lacks_work(spec, &best.violation, ending_of);
     let is_better = |run: &FailureSummary| {
         run.fails_as(best)
@@ -207,8 +202,5 @@ fn attempt(
             && (!bug_decides || passes_without_its_bug(spec, limits))
             && !is_cut_too_short()
     };
-    ShrinkAttempt {
-        events,
-        better: FailureSummary::of(spec, run, known).ok().filter(is_better).map(Box::new),
-    }
+    ShrinkAttempt { events, better: failure.ok().filter(|run| is_better(run)) }
 }

@@ -4,17 +4,39 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use contract::{ClientId, EventKind, Outcome, Time};
+use run::limit::Unfinished;
 use run::{RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
 use sim::code::BusyLoop;
 
 use super::weight::weight;
+use crate::batch::Reading;
 use crate::report::{Ending, FaultLog, Fired, Report, ThreadStall, Violation};
 use crate::scenario::KnownFinding;
 
+/// Reads a run for shrinking.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FailureReading {
+    pub(super) known: Vec<KnownFinding>,
+}
+
+impl Reading for FailureReading {
+    const NAME: &str = "failure";
+    /// The run's events, and its summary or the ending of a run without a violation.
+    type Facts = (u64, Result<Box<FailureSummary>, Ending>);
+
+    fn read(&self, spec: &RunSpec, run: Result<RunResult, Unfinished>) -> Self::Facts {
+        match run {
+            Ok(run) => (run.report.world.events, FailureSummary::of(spec, run, &self.known).map(Box::new)),
+            // An aborted run does not count its events, so it costs its whole budget.
+            Err(unfinished) => (spec.events, Err(Ending::Limit(unfinished))),
+        }
+    }
+}
+
 /// A run with a violation.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct FailureSummary {
+pub(crate) struct FailureSummary {
     pub(super) violation: Violation,
     pub(super) report: Report,
     pub(super) faults: FaultLog,
@@ -39,7 +61,7 @@ pub(super) struct FailureSummary {
 
 impl FailureSummary {
     /// Sums up and weighs the run of a spec. The error is the ending of a run without a violation.
-    pub(super) fn of(spec: &RunSpec, run: RunResult, known: &[KnownFinding]) -> Result<Self, Ending> {
+    fn of(spec: &RunSpec, run: RunResult, known: &[KnownFinding]) -> Result<Self, Ending> {
         let Some(violation) = run.ending.violation().cloned() else { return Err(run.ending) };
         let end = run.spec_time(run.report.simulated);
         let answer =

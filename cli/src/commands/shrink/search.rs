@@ -15,6 +15,7 @@ use crate::args::ShrinkArgs;
 use crate::commands::record;
 use crate::interrupt;
 use crate::progress_line::ProgressLine;
+use crate::snapshots;
 use crate::term::Terminal;
 use crate::text::counted;
 use crate::thread_pool::ThreadPool;
@@ -34,7 +35,7 @@ pub(super) fn run(args: &ShrinkArgs, source: &Source, spec: &RunSpec, term: &Ter
         // This version may be unable to parse the scenario of an old replay.
         let scenario = own_source.parse().ok();
         let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
-        let runner = interrupt::runner(&pool);
+        let runner = interrupt::runner(&pool).with_snapshots(snapshots::shared());
         let shrunk = shrink_on(&runner, &spec, known, effort, |best| sender.send(best).is_ok())?;
         let replay = record(own_source, shrunk.spec.clone());
         Ok((shrunk, replay))
@@ -75,7 +76,7 @@ pub(super) fn confirm(
     let spec = shrunk.spec.clone();
     let diagnosis = interrupt::wait_for(move || {
         let known = scenario.as_ref().map(Scenario::known_findings).unwrap_or_default();
-        cause::confirm(&interrupt::runner(&pool), spec, known)
+        cause::confirm(&interrupt::runner(&pool).with_snapshots(snapshots::shared()), spec, known)
     });
     diagnosis.flatten().filter(|diagnosis| diagnosis.spec == shrunk.spec)
 }

@@ -6,6 +6,7 @@ mod liveness;
 mod outcome;
 mod phases;
 pub(crate) mod recording;
+pub(crate) mod started;
 pub(crate) mod system;
 pub(crate) mod vacuity;
 
@@ -29,10 +30,9 @@ use crate::history::judge::HistoryCheck;
 use crate::history::records::{Records, SharedRecords};
 use crate::measure::Sample;
 use crate::measure::counts::Operations;
-use crate::nemesis::{AppliedEntry, CallTraps, Nemesis, SharedAlarms, StepTraps, SystemFeeds, Wake};
+use crate::nemesis::{AppliedEntry, CallTraps, Nemesis, SharedAlarms, StepTraps, Wake};
 use crate::observe;
 use crate::report::limit::{self, Ask, Exceeded, Unfinished};
-use crate::report::panics;
 use crate::report::{Ending, Violation};
 use crate::spec::{RunSpec, ScheduleEntry};
 use crate::watch::coverage::Coverage;
@@ -231,67 +231,12 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
     /// # Errors
     /// If a limit was reached.
     pub fn run_system<S: System<Message = M>>(
-        mut self,
-        mut system: S,
+        self,
+        system: S,
         exceeded: &mut Ask<'_>,
     ) -> Result<RunResult, Unfinished> {
-        let profile = system.profile();
-        let (alarms, traps) = (Rc::clone(&self.alarms), Rc::clone(&self.traps));
-        let (records, recorder) = (Rc::clone(&self.records), self.recorder.clone());
-        let lock_holders = Box::new(move || records.borrow().lock_holders.clients());
-        let coverage = self.coverage.clone();
-        let aimed_faults = Box::new(move |id| coverage.aimed_fault(id));
-        let feeds = SystemFeeds { alarms, traps, steps: Rc::clone(&self.steps), lock_holders, aimed_faults };
-        let mut nemesis = Nemesis::of_spec(
-            &self.spec,
-            profile.failures,
-            profile.clock_drift_bound,
-            feeds,
-            recorder,
-            &system,
-        );
-        let mut expectations = MetricSnapshots::default();
-        let mut last_verdict = None;
-        let end = panics::catch(|| {
-            let _watched = (!profile.has_own_watchdog).then(|| self.start_watchdog());
-            let end = self.start(&mut system, &mut nemesis, exceeded);
-            let end = end.or_else(|| self.simulate(&mut system, &mut nemesis, &mut expectations, exceeded));
-            if end.is_none() {
-                last_verdict = system.recovery().and_then(|recovery| recovery.last_ending());
-            }
-            end
-        });
-        self.coverage.set_clock(None);
-        self.reached.set(Time::FAR);
-        let last_line = match &end {
-            Ok(None) => Some("The run ends"),
-            // The timeline's last event already shows why the run ended early.
-            Ok(Some(_)) => None,
-            Err(_) => Some("An assertion fails"),
-        };
-        observe::end(&self.recorder, self.world.now(), last_line);
-        let end = end.unwrap_or_else(|panic| Some(system.violation_of_panic(&panic).into()));
-        // The world goes on during a shell, so the history is no longer that of the run.
-        let had_shell = system.phases().is_some_and(|phases| phases.run_shell());
-        let end = if had_shell { Some(EarlyStopReason::undecided(STOPPED)) } else { end };
-        let ending = match end {
-            Some(EarlyStopReason::Limit(limit)) => {
-                system.close();
-                return Err(Unfinished::during(limit, self.world.now()));
-            }
-            Some(EarlyStopReason::Ending(ending)) => Some(ending),
-            Some(EarlyStopReason::Recovered) => None,
-            None if liveness::is_progress_owed(&system) => {
-                liveness::violation(&self.spec, &self.world, &self.records.borrow(), &system)
-                    .map(Ending::Violation)
-            }
-            None => {
-                // This system does not guarantee liveness, so do not require the final read of all keys to finish.
-                self.records.borrow_mut().audit_finished = None;
-                None
-            }
-        };
-        self.finish(system, nemesis, &expectations, (ending, last_verdict), exceeded)
+        let spec = Rc::clone(&self.spec);
+        self.start_up(system, exceeded).finish(spec, exceeded)
     }
 
     fn start_watchdog(&self) -> WatchedRun {

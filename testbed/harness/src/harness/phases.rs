@@ -25,37 +25,31 @@ use crate::report::limit::{self, Ask};
 use crate::spec::RunSpec;
 
 impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
-    /// Starts the system and then its load, unless the run ends before that.
-    pub(super) fn start<S: System<Message = M>>(
-        &mut self,
-        system: &mut S,
-        nemesis: &mut Nemesis,
-        exceeded: &mut Ask<'_>,
-    ) -> Option<EarlyStopReason> {
+    /// Starts the load, and also a system that has no start-up.
+    pub(super) fn begin_load<S: System<Message = M>>(&self, system: &mut S, nemesis: &mut Nemesis) {
         if !self.spec.has_start_up() {
             self.plan_load(system, nemesis);
             system.start();
-            return None;
+            return;
         }
-        // The quiet tail has no time yet, and answers of the start-up must not count for it.
-        self.records.borrow_mut().quiet_from = Time::FAR;
-        system.start();
-        let end = self.await_start_up(system, nemesis, exceeded);
-        self.spec = Rc::new(self.spec.starting_at(self.world.now()));
-        if end.is_none() {
-            observe::announce(&self.recorder, self.world.now(), "The load begins");
-            self.plan_load(system, nemesis);
-            system.begin_load(&self.spec);
+        if self.spec.start_up_seed.is_some() {
+            system.reseed(self.spec.world.seed);
         }
-        end
+        observe::announce(&self.recorder, self.world.now(), "The load begins");
+        self.plan_load(system, nemesis);
+        system.begin_load(&self.spec);
     }
 
-    fn await_start_up<S: System<Message = M>>(
+    /// Starts the system, and runs until it is ready for the load.
+    pub(super) fn await_start_up<S: System<Message = M>>(
         &self,
         system: &mut S,
         nemesis: &mut Nemesis,
         exceeded: &mut Ask<'_>,
     ) -> Option<EarlyStopReason> {
+        // The quiet tail has no time yet, and answers of the start-up must not count for it.
+        self.records.borrow_mut().quiet_from = Time::FAR;
+        system.start();
         let has_slow_events = system.profile().has_slow_events;
         let is_preloading = || self.spec.starts_loaded() && self.records.borrow().outages.in_flight() > 0;
         for events in 1..=self.spec.events {

@@ -13,7 +13,7 @@ use crate::spec::plan::{ClientGroups, ClientTarget, origin};
 pub(crate) type LockHolderQuery = Box<dyn Fn() -> Vec<ClientId>>;
 
 pub(super) struct ClientResolver {
-    targets: BTreeMap<String, ClientGroups>,
+    pub(super) targets: BTreeMap<String, ClientGroups>,
     clients: u16,
     lock_holders: LockHolderQuery,
 }

@@ -40,6 +40,10 @@ struct Admission {
     versions: Vec<Sentence>,
 }
 
+fn core_of(spec: &RunSpec) -> Core {
+    spec.checks.liveness.map_or(Core::All, |liveness| liveness.core)
+}
+
 impl Executor {
     pub(super) fn new(
         spec: &RunSpec,
@@ -54,13 +58,19 @@ impl Executor {
         limiter.replaced = spec.placement.map(|_| 0);
         Self {
             nodes: spec.world.nodes,
-            core: spec.checks.liveness.map_or(Core::All, |liveness| liveness.core),
+            core: core_of(spec),
             exposure: Exposure::of(spec),
             limiter,
             in_force: FaultsInForce::default(),
             stops: GracefulStops::default(),
             own_faults: 0,
         }
+    }
+
+    /// See [`Nemesis::adopt`](super::Nemesis::adopt).
+    pub(super) fn adopt(&mut self, spec: &RunSpec) {
+        self.core = core_of(spec);
+        self.exposure = Exposure::of(spec);
     }
 
     /// Carries out a fault. Its action keeps only the targets that the fault limit has admitted.

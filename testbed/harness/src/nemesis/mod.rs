@@ -63,8 +63,8 @@ use self::triggers::{AimedFaultQuery, DueEntry, Firing, Triggers};
 #[expect(deprecated, reason = "a released path")]
 pub use crate::compat::{FaultTarget, FaultTarget as Ground};
 use crate::report::{Extent, Fired, FiredFault};
-use crate::spec::RunSpec;
 use crate::spec::plan::{Branch, Kind, Limits};
+use crate::spec::{Exposure, RunSpec};
 
 /// Fires a spec's faults.
 pub struct Nemesis {
@@ -123,6 +123,14 @@ impl Nemesis {
             names: spec.node_names(),
             recorder,
         }
+    }
+
+    /// Takes the parts of a spec that its [start-up](RunSpec::without_load) has lacked.
+    pub(crate) fn adopt(&mut self, spec: &RunSpec) {
+        self.keys = Keys::new(spec.seed);
+        self.triggers.exposure = Exposure::of(spec);
+        self.clients.targets.clone_from(&spec.client_targets);
+        self.executor.adopt(spec);
     }
 
     /// Takes the faults of a load that starts now.

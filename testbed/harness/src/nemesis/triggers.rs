@@ -58,7 +58,7 @@ pub(super) struct Triggers {
     conditions: Vec<Predicate>,
     nodes: u16,
     zones: Vec<Vec<NodeId>>,
-    exposure: Exposure,
+    pub(super) exposure: Exposure,
     /// The time of the last branch.
     branched_at: Time,
     traps: Rc<RefCell<CallTraps>>,

@@ -131,6 +131,10 @@ pub struct RunSpec {
     /// Whether a set-up that only writes files runs with a fixed seed, so that all runs can share its result.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_set_up: bool,
+    /// The seed of the [start-up](RunSpec::has_start_up), if other runs share that. The run's own seeds then count from
+    /// the start of the load.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_up_seed: Option<Seed>,
     /// Whether clients stop abandoning transactions when the quiet tail begins.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_quiet_tail: bool,
@@ -232,6 +236,7 @@ impl RunSpec {
             keeps_first_requests: false,
             spares_set_up: false,
             shares_set_up: false,
+            start_up_seed: None,
             spares_quiet_tail: false,
             takes_assertions: false,
             extends_path: false,
@@ -292,6 +297,29 @@ impl RunSpec {
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
     pub fn has_overtime(&self) -> bool {
         self.read_back.at_end || self.call_model().is_some() || self.system.layout().has_start_up()
+    }
+
+    /// The spec without the parts that only its load reads. Runs with equal results have the same start-up.
+    #[must_use]
+    pub fn without_load(&self) -> Self {
+        // The watches of a run count its states and steps from the start.
+        let is_watched =
+            |entry: &&ScheduleEntry| entry.time().is_none() || matches!(entry, ScheduleEntry::AfterStep(_));
+        Self {
+            seed: self.start_up_seed.unwrap_or(self.seed),
+            world: WorldConfig { seed: self.start_up_seed.unwrap_or(self.world.seed), ..self.world.clone() },
+            only: None,
+            schedule: self.schedule.iter().filter(is_watched).cloned().collect(),
+            client_targets: BTreeMap::new(),
+            fault_details: BTreeMap::new(),
+            checks: Checks { liveness: None, ..self.checks.clone() },
+            read_back: ReadBackSpec::default(),
+            expectations: Vec::new(),
+            until: Time::ZERO,
+            warm_up: None,
+            quiet_from: Time::ZERO,
+            ..self.clone()
+        }
     }
 
     /// The spec in the time of a run whose load starts at `start`.

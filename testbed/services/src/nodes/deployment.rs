@@ -169,9 +169,15 @@ impl Deployment {
         !self.node(node).is_set_up && self.expander.service(node).has_set_up()
     }
 
+    /// The kernels of the machines that are up.
+    pub(crate) fn live_kernels(&self) -> Vec<Rc<Linux>> {
+        self.kernels.borrow().values().filter_map(Weak::upgrade).collect()
+    }
+
     /// Lets all guests draw from the seed of a branch.
     pub(crate) fn redraw(&self) {
-        for linux in self.kernels.borrow().values().filter_map(Weak::upgrade) {
+        self.names.orders.take();
+        for linux in self.live_kernels() {
             linux.redraw();
         }
     }

@@ -1,7 +1,6 @@
 //! Gives a node a new address, if a correct system would find it there.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::rc::Weak;
 use std::time::Duration;
 
 use contract::{Address, NodeId};
@@ -63,7 +62,7 @@ impl Deployment {
             .expect("a run has far fewer faults than addresses");
         names.former.borrow_mut().insert(expander.address_of(node.into()), node);
         expander.addresses.borrow_mut().insert(node.into(), new);
-        for linux in self.kernels.borrow().values().filter_map(Weak::upgrade) {
+        for linux in self.live_kernels() {
             names.tell_addresses(&linux, expander);
         }
         let expiry = self.control.now() + CACHE_TIME;

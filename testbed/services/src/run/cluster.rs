@@ -45,6 +45,14 @@ pub(super) struct ServiceCluster {
 }
 
 impl ServiceCluster {
+    /// Takes the parts of a spec that its [start-up](RunSpec::without_load) has lacked.
+    pub(super) fn adopt(&mut self, spec: &Rc<RunSpec>) {
+        self.evidence.basis.spec = Rc::clone(spec);
+        if let Some(suite) = &self.suite {
+            suite.plan_load(spec);
+        }
+    }
+
     /// Whether the services are settled, and the test has come this far.
     fn has_reached(&self, progress: Progress) -> bool {
         match &self.suite {

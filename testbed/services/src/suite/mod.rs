@@ -78,19 +78,24 @@ pub(crate) struct Suite {
     folder: OnceCell<Folder>,
     history: Option<PrintedHistory>,
     has_clients: bool,
-    /// Clients and a quiet tail need the whole budget.
-    may_end_load: bool,
-    /// The planned length of the load.
-    load_length: Duration,
-    is_patient_seed: bool,
-    /// See [`RunSpec::events`].
-    events_max: u64,
+    /// It is unknown during the start-up.
+    load: OnceCell<LoadPlan>,
     /// Whether a fault has ended a `run`, which must therefore [resume](TestSpec::resumes_run).
     is_interrupted: Cell<bool>,
     /// Whether the commands of the load have begun, and have not all ended.
     is_running: Cell<bool>,
     pub(crate) progress: Cell<Progress>,
     pub(crate) commands: CommandLog,
+}
+
+/// What a test needs to know of its run's load.
+struct LoadPlan {
+    /// Clients and a quiet tail need the whole budget.
+    may_end_early: bool,
+    length: Duration,
+    is_patient_seed: bool,
+    /// See [`RunSpec::events`].
+    events_max: u64,
 }
 
 /// The wait for the commands that outlast the load.
@@ -117,22 +122,31 @@ impl Suite {
         spec: &TestSpec,
         records: &SharedRecords,
     ) -> Self {
-        let has_clients = run.world.clients > 0;
         Self {
             deployment: Rc::clone(deployment),
             spec: spec.clone(),
             folder: OnceCell::new(),
             history: spec.history.as_ref().map(|_| PrintedHistory::new(records)),
-            has_clients,
-            may_end_load: !has_clients && run.checks.liveness.is_none() && run.expectations.is_empty(),
-            load_length: run.until.since(Time::ZERO),
-            is_patient_seed: run.seed.0 % PATIENT_SEEDS == FIRST_PATIENT_SEED,
-            events_max: run.events,
+            has_clients: run.world.clients > 0,
+            load: OnceCell::new(),
             is_interrupted: Cell::new(false),
             is_running: Cell::new(false),
             progress: Cell::new(Progress::Waiting),
             commands: CommandLog::default(),
         }
+    }
+
+    pub(crate) fn plan_load(&self, run: &RunSpec) {
+        self.load.get_or_init(|| LoadPlan {
+            may_end_early: !self.has_clients && run.checks.liveness.is_none() && run.expectations.is_empty(),
+            length: run.until.since(Time::ZERO),
+            is_patient_seed: run.seed.0 % PATIENT_SEEDS == FIRST_PATIENT_SEED,
+            events_max: run.events,
+        });
+    }
+
+    fn load(&self) -> &LoadPlan {
+        self.load.get().expect("a test reads the plan of the load only after the start-up")
     }
 
     /// The program of the test's machine.
@@ -216,10 +230,10 @@ impl Suite {
             return Patience::Whole;
         }
         // A final check may count on the end of a command that a fault has made start again.
-        match (self.is_patient_seed, has_finally && !self.is_interrupted.get()) {
+        match (self.load().is_patient_seed, has_finally && !self.is_interrupted.get()) {
             (true, _) => Patience::Brief(self.spec.timeout),
             (false, true) => Patience::None,
-            (false, false) => Patience::Brief(self.load_length.min(self.spec.timeout)),
+            (false, false) => Patience::Brief(self.load().length.min(self.spec.timeout)),
         }
     }
 
@@ -227,7 +241,7 @@ impl Suite {
     async fn wait_briefly(&self, time: Duration) {
         let control = &self.deployment.control;
         let end = control.now() + time;
-        let events_max = (control.events() + WAIT_EVENTS_MAX).min(self.events_max / 2);
+        let events_max = (control.events() + WAIT_EVENTS_MAX).min(self.load().events_max / 2);
         while control.now() < end && control.events() < events_max {
             sleep(WAIT_STEP).await;
         }
@@ -263,7 +277,7 @@ impl Session<'_> {
         let recovery = deployment.lifecycle.until(|| !self.suite.is_loading()).boxed_local();
         let mut unfinished = match select(join_all(workers), recovery).await {
             Either::Left(_) => {
-                if self.suite.may_end_load && !is_idle {
+                if self.suite.load().may_end_early && !is_idle {
                     self.suite.reach(Progress::Exhausted);
                 }
                 return true;
