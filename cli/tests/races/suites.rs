@@ -134,10 +134,20 @@ def test_service():
     socket.create_connection(('web', 8000)).close()
 ";
 
+/// It acts as pytest-cov does with a threshold that no single test reaches.
+const COVERAGE_PLUGIN: &str = "def pytest_addoption(parser):
+    if not any('--no-cov' in it.names() for group in parser._groups for it in group.options):
+        parser.addoption('--no-cov', action='store_true')
+
+def pytest_sessionfinish(session):
+    if not (session.config.option.collectonly or session.config.option.no_cov): session.exitstatus = 1
+";
+
 #[test]
 fn tests_of_pytest_run_beside_the_services_of_a_scenario() {
     let Some(dir) = dir("suite-pytest", &["/usr/bin/pytest"]) else { return };
     dir.write("test_a.py", PYTHON_TESTS);
+    dir.write("conftest.py", COVERAGE_PLUGIN);
     dir.write(
         "s.toml",
         "name = 's'\n[service.web]\ncommand = '/usr/bin/python3 -m http.server'\nready.port = 8000",

@@ -63,7 +63,7 @@ impl Hunt<'_> {
         tactics: &[u32],
         rng: &mut ChaCha8Rng,
     ) -> Result<RunSpec, ScenarioError> {
-        let mut spec = self.scenario.unshared_spec(trunk.seed, self.bug)?;
+        let mut spec = self.scenario.spec(trunk.seed, self.bug)?;
         // `visit.at` is when the parent run reached the chosen state. Randomly add 1 ns, so that the branch point falls
         // either before or after any fault that fires at that instant.
         let at = visit.map_or(Time::ZERO, |visit| Time(visit.at.0 + rng.random_range(0..2)));

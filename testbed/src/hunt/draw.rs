@@ -54,7 +54,7 @@ impl TrialRun {
 
 impl Hunt<'_> {
     pub(super) fn planner(&self, swarm: &SwarmSpec, seed: Seed) -> Result<BlowPlanner, ScenarioError> {
-        Ok(BlowPlanner::new(swarm, self.scenario.unshared_spec(seed, self.bug)?, self.stateless_nodes()))
+        Ok(BlowPlanner::new(swarm, self.scenario.spec(seed, self.bug)?, self.stateless_nodes()))
     }
 
     /// The nodes of an application that have written no file so far. Only a scenario with a dependency has any.
@@ -76,11 +76,11 @@ impl Hunt<'_> {
         let mut run: TrialRun = match self.plan_of(number) {
             // The strikes cover the calm runs of Linux programs. A storm costs less, and has more chances.
             TrialPlan::Whole if self.scenario.swarm.as_ref().is_some_and(|it| it.fit != SwarmFit::None) => {
-                let other = self.scenario.unshared_spec(Seed(rng.random::<u32>().into()), self.bug)?;
+                let other = self.scenario.spec(Seed(rng.random::<u32>().into()), self.bug)?;
                 let spacing = |spec: &RunSpec| spec.until.0 / (spec.schedule.len() as u64 + 1);
-                std::cmp::min_by_key(self.scenario.unshared_spec(seed, self.bug)?, other, spacing).into()
+                std::cmp::min_by_key(self.scenario.spec(seed, self.bug)?, other, spacing).into()
             }
-            TrialPlan::Whole => self.scenario.unshared_spec(seed, self.bug)?.into(),
+            TrialPlan::Whole => self.scenario.spec(seed, self.bug)?.into(),
             TrialPlan::Branch { is_long } => self.draw_branch(
                 &ParentRun { seed, strikes: Vec::new(), tactics: Vec::new() },
                 *is_long,
@@ -88,9 +88,7 @@ impl Hunt<'_> {
             )?,
             TrialPlan::Places(turn) => {
                 let may_stall = |node: &NodeId| self.may_stall(*node);
-                self.places
-                    .trial(self.scenario.unshared_spec(seed, self.bug)?, swarm(), *turn, may_stall, rng)
-                    .into()
+                self.places.trial(self.scenario.spec(seed, self.bug)?, swarm(), *turn, may_stall, rng).into()
             }
             TrialPlan::Given(spec) => return Ok(RunSpec::clone(spec).into()),
             TrialPlan::Survey => self.planner(swarm(), short_seed(swarm(), seed, rng))?.spec.into(),

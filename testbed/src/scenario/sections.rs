@@ -144,7 +144,7 @@ section! {
         "command" command: Option<WithSpan<OneOrMany>>,
         /// Commands that run once on each node, on the empty disk.
         "setup" setup: Option<OneOrMany>,
-        /// Whether all seeds share the files of one `setup`, and most share one start-up of the services. Turn it off if those make random choices.
+        /// Whether all seeds share the files of one `setup`, here and in services. Turn it off if `setup` makes random choices.
         "share-setup" share_setup: bool = "true",
         /// Further processes of each node.
         "beside" beside: Option<OneOrMany>,

@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use contract::Seed;
-use run::limit::{Ask, Unfinished};
+use run::limit::{Ask, Exceeded, Unfinished};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
 use super::control::control_of;
 use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
-use crate::batch::{DIFFERS_FROM_SNAPSHOT, Reading, RunLimits};
 use crate::plan::Kind;
 use crate::registry::run_spec_within;
 use crate::replay::SavedRun;
@@ -119,9 +118,8 @@ pub struct RunRecord {
 
 /// A record with the parts that its line in a file omits.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct WholeRecord {
+pub(super) struct WholeRecord {
     pub(super) record: RunRecord,
-    load: Duration,
     violation: Option<Box<Violation>>,
     replay: Option<Box<SavedRun>>,
     further: Vec<Self>,
@@ -131,36 +129,14 @@ impl From<RunRecord> for WholeRecord {
     fn from(mut record: RunRecord) -> Self {
         record.finding = None;
         let further = record.further.drain(..).map(Self::from).collect();
-        Self {
-            violation: record.violation.take(),
-            replay: record.replay.take(),
-            further,
-            load: record.load,
-            record,
-        }
+        Self { violation: record.violation.take(), replay: record.replay.take(), further, record }
     }
 }
 
 impl From<WholeRecord> for RunRecord {
-    fn from(WholeRecord { record, load, violation, replay, further }: WholeRecord) -> Self {
-        Self { replay, load, further: further.into_iter().map(Self::from).collect(), ..record }
+    fn from(WholeRecord { record, violation, replay, further }: WholeRecord) -> Self {
+        Self { replay, further: further.into_iter().map(Self::from).collect(), ..record }
             .with_violation(violation)
-    }
-}
-
-/// Reads a run for a sweep.
-#[derive(Serialize, Deserialize)]
-pub(crate) struct RecordReading {
-    claims: Vec<UsualClaim>,
-    known: Vec<KnownFinding>,
-}
-
-impl Reading for RecordReading {
-    const NAME: &str = "record";
-    type Facts = WholeRecord;
-
-    fn read(&self, _: &RunSpec, run: Result<RunResult, Unfinished>) -> WholeRecord {
-        RunRecord::of_result(run, &self.claims, &self.known).into()
     }
 }
 
@@ -199,19 +175,19 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 impl RunRecord {
     /// Runs a task, and goes on beyond each failed assertion. `on_failure` gets the first new finding, before its run
     /// is repeated.
-    pub(super) fn run(
+    pub(super) fn run<L: FnMut() -> Option<Exceeded>>(
         work: &Work,
         task: Task,
-        limits: &RunLimits<'_>,
+        limits: impl Fn() -> L,
         on_failure: impl Fn(Task, Self),
     ) -> Result<Self, ScenarioError> {
         let mut spec = work.scenarios[task.scenario].spec(work.seeds.get(task.seed_index), work.bug)?;
-        let mut record = Self::checked(work, task, &spec, limits, &on_failure);
+        let mut record = Self::checked(work, task, &spec, &limits, &on_failure);
         if task.seed_index == 0
             && record.is_pass()
             && let Some(control) = control_of(&spec, record.load)
         {
-            record.add_control(&control, &mut limits.watch());
+            record.add_control(&control, &mut limits());
         }
         let mut beyond = record.spec_beyond(&spec);
         while let Some(next) = beyond {
@@ -222,7 +198,7 @@ impl RunRecord {
                     on_failure(task, provisional);
                 }
             };
-            let later = Self::checked(work, task, &spec, limits, &unless_reported);
+            let later = Self::checked(work, task, &spec, &limits, &unless_reported);
             beyond = later.spec_beyond(&spec);
             record = record.continued_by(later);
         }
@@ -262,11 +238,11 @@ impl RunRecord {
     }
 
     /// Carries out one run of a task. Some run twice, as a check of determinism. `on_failure` is called between the two.
-    fn checked(
+    fn checked<L: FnMut() -> Option<Exceeded>>(
         work: &Work,
         task: Task,
         spec: &RunSpec,
-        limits: &RunLimits<'_>,
+        limits: &impl Fn() -> L,
         on_failure: &impl Fn(Task, Self),
     ) -> Self {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
@@ -274,21 +250,12 @@ impl RunRecord {
         let known = scenario.known_findings();
         let run = |context| match work.ask_child(spec, Question::Record(known.to_vec())) {
             Some(answer) => answer.map_or_else(Self::unfinished, <Self as From<WholeRecord>>::from),
-            None => Self::once(spec, scenario.usual(), known, context, &mut limits.watch()),
+            None => Self::once(spec, scenario.usual(), known, context, &mut limits()),
         };
+        let mut context = RunContext::default();
+        context.functions.clone_from(&work.functions);
         let host = twice::HostWatch::start(spec);
-        // A start-up of its own would serve only this run, and a branch cannot report its functions.
-        let snapshots =
-            limits.snapshots_for(spec).filter(|_| spec.start_up_seed.is_some() && work.functions.is_none());
-        let mut record = if snapshots.is_some() {
-            limits
-                .read(spec, &RecordReading { claims: scenario.usual().to_vec(), known: known.to_vec() })
-                .into()
-        } else {
-            let mut context = RunContext::default();
-            context.functions.clone_from(&work.functions);
-            run(context)
-        };
+        let mut record = run(context);
         let is_violation = record.new_signature().is_some();
         let number = (number != seed.0).then_some(number);
         let of_task = |record| Self {
@@ -308,7 +275,7 @@ impl RunRecord {
             let repeat = |mut context: RunContext| {
                 context.earlier_digest = record.digest;
                 match is_violation && spec.system.commands.is_some() {
-                    true => Self::with_replay(scenario, spec, context, &mut limits.watch()),
+                    true => Self::with_replay(scenario, spec, context, &mut limits()),
                     false => run(context),
                 }
             };
@@ -321,11 +288,6 @@ impl RunRecord {
                     record.unstable = !record.agrees_with(&second);
                     record.replay = second.replay;
                 }
-            }
-            // The snapshot may be to blame, so two runs without one decide.
-            if let Some(snapshots) = snapshots.filter(|_| record.unstable) {
-                snapshots.abandon(DIFFERS_FROM_SNAPSHOT);
-                return Self::checked(work, task, spec, limits, on_failure);
             }
             // Either run may have read half a file, so neither says anything about the program.
             if record.unstable

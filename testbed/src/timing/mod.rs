@@ -118,7 +118,7 @@ impl TimingSearch {
     /// # Errors
     /// If the scenario gives no run.
     pub fn new(scenario: &Scenario, seed: Seed) -> Result<Self, ScenarioError> {
-        let mut spec = scenario.unshared_spec(seed, None)?;
+        let mut spec = scenario.spec(seed, None)?;
         spec.schedule.clear();
         spec.expectations.clear();
         spec.settings.hashed_folders = false;

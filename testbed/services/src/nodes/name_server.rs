@@ -1,5 +1,6 @@
 //! Answers the DNS queries of one machine (RFC 1035), as Docker does (`daemon/libnetwork/resolver.go` of Moby).
 
+use std::cell::RefCell;
 use std::io;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -11,6 +12,7 @@ use program::net::{TcpListener, UdpSocket};
 use program::time::timeout;
 use program::{Node, spawn};
 use rand::seq::SliceRandom;
+use rand_chacha::ChaCha8Rng;
 use simple_dns::rdata::{PTR, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, RCODE, ResourceRecord, TYPE};
 
@@ -27,16 +29,16 @@ const TTL_SECONDS: u32 = 5;
 struct NameServer {
     deployment: Rc<Deployment>,
     machine: Address,
+    rng: RefCell<ChaCha8Rng>,
 }
 
 /// Serves until the caller's machine goes down.
 pub(super) async fn start(deployment: &Rc<Deployment>, machine: Address) {
-    let rng = Node::current().rng();
-    let server = Rc::new(NameServer { deployment: Rc::clone(deployment), machine });
+    let rng = Node::current().rng().into();
+    let server = Rc::new(NameServer { deployment: Rc::clone(deployment), machine, rng });
     let address = (IpAddr::V4(NAME_SERVER), PORT);
     // A client's machine may boot a second kernel, and then has its server already.
     if let (Ok(socket), Ok(listener)) = (UdpSocket::bind(address).await, TcpListener::bind(address).await) {
-        deployment.names.orders.borrow_mut().insert(machine, rng);
         drop(spawn(Rc::clone(&server).serve_datagrams(Rc::new(socket))));
         drop(spawn(server.serve_streams(listener)));
     }
@@ -145,8 +147,7 @@ impl NameServer {
                 self.deployment.note_answer(self.machine, machine);
             }
         }
-        let orders = &mut self.deployment.names.orders.borrow_mut();
-        records.shuffle(orders.entry(self.machine).or_insert_with(|| Node::current().rng()));
+        records.shuffle(&mut *self.rng.borrow_mut());
         Some(records)
     }
 }

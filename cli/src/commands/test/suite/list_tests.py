@@ -21,6 +21,9 @@ def pytest_collection_finish(session: Any) -> None:
     # pytest-xdist would start further processes.
     if hasattr(config.option, "numprocesses"):
         options.append("--numprocesses=0")
+    # pytest-cov would fail each test for missing the threshold of the whole suite (`--cov-fail-under`).
+    if hasattr(config.option, "no_cov"):
+        options.append("--no-cov")
     tests = {}
     for item in session.items:
         _, separator, name = item.nodeid.partition("::")
