@@ -48,6 +48,11 @@ fn stat(process: u32, field: usize) -> Option<u32> {
 const PARENT: usize = 4;
 const USER_TICKS: usize = 14;
 
+/// The guests of a snapshot belong to a further process.
+fn descends_from(process: u32, ancestor: u32) -> bool {
+    std::iter::successors(stat(process, PARENT), |id| stat(*id, PARENT)).any(|id| id == ancestor)
+}
+
 /// It is empty once the process has ended.
 fn arguments(process: u32) -> String {
     fs::read_to_string(format!("/proc/{process}/cmdline")).unwrap_or_default()
@@ -77,12 +82,12 @@ impl<'a> Job<'a> {
         Self { dir, process: command.spawn().expect("seedbed should start"), children: Vec::new() }
     }
 
-    /// Waits for a further child with this word in its arguments.
+    /// Waits for a further descendant with this word in its arguments.
     fn await_child(mut self, word: &str) -> Self {
         let child = eventually("a child starts", || {
             let all =
                 fs::read_dir("/proc").ok()?.filter_map(|it| it.ok()?.file_name().to_str()?.parse().ok());
-            all.filter(|id| stat(*id, PARENT) == Some(self.process.id()) && !self.children.contains(id))
+            all.filter(|id| descends_from(*id, self.process.id()) && !self.children.contains(id))
                 .find(|id| arguments(*id).contains(word))
         });
         self.children.push(child);

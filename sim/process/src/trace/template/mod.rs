@@ -19,11 +19,14 @@ mod memory;
 mod sys;
 mod threads;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::rc::Rc;
 
 use nix::errno::Errno;
-use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
+use nix::sys::signal::{Signal, kill};
+use nix::sys::wait::{WaitPidFlag, waitpid};
+use nix::unistd::Pid;
 
 use self::files::MemoryFiles;
 use self::memory::MemoryMap;
@@ -59,6 +62,8 @@ impl From<Errno> for TemplateError {
 pub struct Template {
     processes: Vec<(FrozenProcess, MemoryMap)>,
     files: MemoryFiles,
+    /// None of these has been reaped, so no stranger has its id.
+    branches: BTreeSet<Pid>,
 }
 
 impl Template {
@@ -77,7 +82,7 @@ impl Template {
         };
         let processes = processes.into_iter().map(with_map).collect::<Result<_, _>>()?;
         CorePin::vacate();
-        Ok(Self { processes, files })
+        Ok(Self { processes, files, branches: BTreeSet::new() })
     }
 
     /// The memory that it holds, with that of the supervisor.
@@ -90,11 +95,14 @@ impl Template {
     ///
     /// # Errors
     /// If this process has a second thread, or the host lacks memory or processes. The caller must then exit.
-    pub fn branch(&self) -> Result<ForkSide, TemplateError> {
-        reap_children();
+    pub fn branch(&mut self) -> Result<ForkSide, TemplateError> {
+        while let Some(child) = reap_child() {
+            self.branches.remove(&child);
+        }
         let copies = self.processes.iter().map(|(process, _)| process.copy());
         let copies = copies.collect::<nix::Result<Vec<_>>>()?;
-        if fork_process()? == ForkSide::Parent {
+        if let Some(branch) = sys::fork_child()? {
+            self.branches.insert(branch);
             return Ok(ForkSide::Parent);
         }
         CorePin::occupy();
@@ -108,8 +116,12 @@ impl Template {
         Ok(ForkSide::Child)
     }
 
-    /// Ends its guests, and waits for its branches.
+    /// Ends its guests and its branches.
     pub fn close(self) {
+        // A branch whose guest computes would not notice that its search has left.
+        for branch in &self.branches {
+            let _ = kill(*branch, Signal::SIGKILL);
+        }
         for (process, _) in &self.processes {
             process.kill();
         }
@@ -119,7 +131,11 @@ impl Template {
 
 /// Frees the children of this process that have ended.
 pub fn reap_children() {
-    while waitpid(None, Some(WaitPidFlag::WNOHANG)).is_ok_and(|status| status != WaitStatus::StillAlive) {}
+    while reap_child().is_some() {}
+}
+
+fn reap_child() -> Option<Pid> {
+    waitpid(None, Some(WaitPidFlag::WNOHANG)).ok()?.pid()
 }
 
 /// Waits until this process has no child.

@@ -37,20 +37,25 @@ pub enum ForkSide {
 /// # Errors
 /// If this process has a second thread, or the host refuses.
 pub fn fork_process() -> io::Result<ForkSide> {
+    Ok(if fork_child()?.is_some() { ForkSide::Parent } else { ForkSide::Child })
+}
+
+/// Like [`fork_process`]. The parent gets the id of the child.
+pub(super) fn fork_child() -> io::Result<Option<Pid>> {
     if fs::read_dir("/proc/self/task")?.count() != 1 {
         return Err(io::Error::other("only a process with one thread may fork"));
     }
     let parent = getpid();
     // SAFETY: this is the only thread, and it has started no other since the count. So no lock is held by a thread
     // that the child lacks, and the child may run any code (fork(2)).
-    if let ForkResult::Parent { .. } = unsafe { fork() }? {
-        return Ok(ForkSide::Parent);
+    if let ForkResult::Parent { child } = unsafe { fork() }? {
+        return Ok(Some(child));
     }
     // The parent may have died before the request.
     if set_pdeathsig(Signal::SIGKILL).is_err() || getppid() != parent {
         std::process::exit(1);
     }
-    Ok(ForkSide::Child)
+    Ok(None)
 }
 
 /// Passes a stream to the process at the other end of `channel`.

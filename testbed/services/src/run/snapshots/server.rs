@@ -63,7 +63,7 @@ fn serve_template(spec: &RunSpec, mut channel: Channel, read: RunReader) -> io::
     let Some(started) = started.ok().filter(|started| started.run.is_ready()) else {
         return channel.send(&TemplateState::Ended);
     };
-    let template = match freeze(spec, &started) {
+    let mut template = match freeze(spec, &started) {
         Ok(template) => template,
         Err(error) => return channel.send(&TemplateState::Refused(error.to_string())),
     };
