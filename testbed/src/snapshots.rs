@@ -13,7 +13,6 @@ use serde_json::{Error, Value};
 
 use crate::batch::{EndingReading, NamedReading, Reading};
 use crate::shrink::FailureReading;
-use crate::sweep::RecordReading;
 
 /// Does the work of a process that [`is_server`].
 ///
@@ -25,7 +24,6 @@ pub fn serve() -> io::Result<()> {
         match name.as_str() {
             EndingReading::NAME => read::<EndingReading>(settings, spec, run),
             FailureReading::NAME => read::<FailureReading>(settings, spec, run),
-            RecordReading::NAME => read::<RecordReading>(settings, spec, run),
             _ => Err(Error::custom(format_args!("there is no reading `{name}`"))),
         }
     })

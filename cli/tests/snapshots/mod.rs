@@ -1,18 +1,20 @@
-//! Seeds that share a start-up, and runs that continue from its snapshot.
+//! Runs that continue from a snapshot of their start-up.
 
 use std::fs;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
-use serde_json::Value;
-
 use crate::binaries::{dir, has};
 use crate::command::TestDir;
 
 const FALLBACK: &str = "runs repeat their start-up";
+/// The keeper's file outlasts a kill, and its private counter does not. So each kill is a failure.
 const KEEPER: &str = "command = '{here}/keeper'\nready.output = 'ready'";
-/// The first seed of a sweep also runs from the start, and that run must agree.
-const SWEEP: &str = "sweep s.toml --seeds 1..6 --jobs 1 --json";
+const SHRINK: &str = "shrink s.toml --jobs 1 --out small.json --max-runs";
+
+fn kills(timing: &str) -> String {
+    format!("[[fault]]\nkind = 'kill'\ntarget = 'a-1'\n{timing}\nrestart-after = '10ms'")
+}
 
 fn scenario(name: &str, service: &str, more: &str) -> Option<TestDir> {
     let dir = dir(&format!("snapshot-{name}"), &["cc"])?;
@@ -20,14 +22,22 @@ fn scenario(name: &str, service: &str, more: &str) -> Option<TestDir> {
     let build =
         Command::new("cc").args(["-O1", "-pthread", "keeper.c", "-okeeper"]).current_dir(&dir.0).status();
     assert!(build.is_ok_and(|status| status.success()), "the keeper should build");
-    let settings = "name = 's'\nbudget.time = '1s'\ncluster.output.fail = 'BROKEN'";
+    let settings = "name = 's'\ncluster.output.fail = 'BROKEN'";
     dir.write("s.toml", format!("{settings}\n{more}\n[service.a]\n{service}"));
     Some(dir)
 }
 
-fn without_snapshots(dir: &TestDir, line: &str) -> Value {
-    let output = dir.command(&Vec::from_iter(line.split(' '))).env("SEEDBED_SNAPSHOTS", "off").output();
-    serde_json::from_slice(&output.expect("seedbed should start").stdout).expect("the output should be JSON")
+/// Checks that shrinking without snapshots saves the replay that is there now.
+fn assert_same_without_snapshots(dir: &TestDir, runs: u32) {
+    let replay = dir.read("small.json");
+    fs::remove_file(dir.0.join("small.json")).expect("the replay should exist");
+    let output = shrink(dir, runs).env("SEEDBED_SNAPSHOTS", "off").output();
+    assert_eq!(output.expect("seedbed should start").status.code(), Some(1));
+    assert_eq!(dir.read("small.json"), replay);
+}
+
+fn shrink(dir: &TestDir, runs: u32) -> Command {
+    dir.command(&Vec::from_iter(format!("{SHRINK} {runs}").split(' ')))
 }
 
 fn children(process: u32) -> Vec<u32> {
@@ -53,92 +63,61 @@ fn await_some<T>(mut look: impl FnMut() -> Option<T>) -> Option<T> {
     })
 }
 
-/// Starts a sweep whose runs take a while, and returns it with its first branch.
-fn sweep_with_branch(dir: &TestDir, line: &str) -> (Child, u32) {
-    let mut command = dir.command(&Vec::from_iter(line.split(' ')));
-    let sweep = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("seedbed should start");
+/// Starts to shrink a run that takes a while, and returns that process with its first branch.
+fn shrink_with_branch(dir: &TestDir) -> (Child, u32) {
+    let search = shrink(dir, 1).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+    let search = search.expect("seedbed should start");
     // The server's children are templates. Theirs are guests and branches, and only the guests run a stub.
     let is_branch = |process: &u32| {
         fs::read_link(format!("/proc/{process}/exe")).is_ok_and(|program| program.ends_with("seedbed"))
     };
-    let templates = || children(sweep.id()).into_iter().flat_map(children);
+    let templates = || children(search.id()).into_iter().flat_map(children);
     // A guest is a copy of its supervisor until its `exec`, so the template must have started its service.
     let has_started = |template: &u32| children(*template).len() > 2;
     let branch = await_some(|| templates().filter(has_started).flat_map(children).find(is_branch));
-    (sweep, branch.expect("the sweep should make a branch"))
+    (search, branch.expect("shrinking should make a branch"))
 }
 
 #[test]
-fn branches_keep_their_digests_and_leave_the_template_unchanged() {
-    let Some(dir) = scenario("state", KEEPER, "") else { return };
-    let sweep = dir.line(SWEEP).exits(0);
-    assert!(!sweep.err.contains(FALLBACK), "{}", sweep.err);
-    assert_eq!(sweep.json()["digest"], without_snapshots(&dir, SWEEP)["digest"]);
-}
-
-#[test]
-fn seeds_share_the_draws_of_a_start_up_but_not_those_of_the_load() {
-    let draw = "od -An -tx8 -N8 /dev/urandom";
-    let service = "command = 'sh draws.sh'\nready.output = 'ready'";
-    let Some(dir) = scenario("draws", service, "") else { return };
-    dir.write("draws.sh", format!("echo id $({draw}); echo ready; sleep 0.5; echo id $({draw}); sleep 99"));
-    let ids = |flags: &str| -> [String; 2] {
-        dir.line(&format!("run s.toml --shiviz log {flags}"));
-        let log = dir.read("log");
-        let ids = Vec::from_iter(log.lines().filter_map(|line| Some(line.split_once("s id ")?.1.to_owned())));
-        ids.try_into().expect("the service should draw twice")
-    };
-    let [first_start, first_load] = ids("--seed 1");
-    let [second_start, second_load] = ids("--seed 2");
-    assert_eq!(first_start, second_start);
-    assert_ne!(first_load, second_load);
-    assert_ne!(ids("--seed 8")[0], first_start);
-    assert_ne!(ids("--seed 2 --set cluster.share-setup=false")[0], first_start);
+fn branches_keep_their_results_and_leave_the_template_unchanged() {
+    let faults = format!("budget.time = '1s'\n{}", kills("every = '400ms'"));
+    let Some(dir) = scenario("state", KEEPER, &faults) else { return };
+    let shrunk = dir.line(&format!("{SHRINK} 12")).exits(1);
+    assert!(!shrunk.err.contains(FALLBACK), "{}", shrunk.err);
+    has(&dir.read("small.json"), &["BROKEN: of_file[0] == round"]);
+    assert_same_without_snapshots(&dir, 12);
 }
 
 #[test]
 fn run_that_cannot_be_frozen_starts_again_and_says_why_once() {
-    let Some(dir) = scenario("stopped", "command = 'sh stop.sh'\nready.output = 'ready'", "") else { return };
-    dir.write("stop.sh", "sleep 99 & sleep 0.1; kill -STOP $!; sleep 0.1; echo ready; sleep 99");
-    let sweep = dir.line(SWEEP);
-    assert_eq!(sweep.err.matches(FALLBACK).count(), 1, "{}", sweep.err);
-    has(&sweep.err, &["a signal is on its way"]);
-    assert_eq!(sweep.json()["digest"], without_snapshots(&dir, SWEEP)["digest"]);
-}
-
-#[test]
-fn shrinking_gives_the_same_run_with_snapshots() {
-    let kills = "[[fault]]\nkind = 'kill'\ntarget = 'a-1'\nevery = '300ms'\nrestart-after = '10ms'";
-    // The keeper's file outlasts a kill, and its private counter does not.
-    let Some(dir) = scenario("shrink", KEEPER, kills) else { return };
-    has(&dir.line("sweep s.toml --seeds 1..2").exits(1).out, &["BROKEN: of_file[0] == round"]);
-    let replay = dir.only_file("runs");
-    let shrink = |out: &str| format!("shrink {replay} --allow-commands --max-runs 12 --json --out {out}");
-    let shrunk = dir.line(&shrink("with.json")).exits(1);
-    assert!(!shrunk.err.contains(FALLBACK), "{}", shrunk.err);
-    without_snapshots(&dir, &shrink("without.json"));
-    assert_eq!(dir.read("with.json"), dir.read("without.json"));
+    let service = "command = 'sh stop.sh'\nready.output = 'ready'";
+    let Some(dir) = scenario("stopped", service, "budget.time = '1s'") else { return };
+    let stop = "sleep 99 & sleep 0.1; kill -STOP $!; sleep 0.1";
+    dir.write("stop.sh", format!("{stop}; echo ready; sleep 0.5; echo BROKEN; sleep 99"));
+    let shrunk = dir.line(&format!("{SHRINK} 6")).exits(1);
+    assert_eq!(shrunk.err.matches(FALLBACK).count(), 1, "{}", shrunk.err);
+    has(&shrunk.err, &["a signal is on its way"]);
+    assert_same_without_snapshots(&dir, 6);
 }
 
 #[test]
 fn branch_that_dies_costs_no_result() {
-    let Some(dir) = scenario("death", KEEPER, "") else { return };
-    let line = "sweep s.toml --seeds 1..3 --jobs 1 --json --set budget.time=60s";
-    let (sweep, branch) = sweep_with_branch(&dir, line);
+    let faults = format!("budget.time = '61s'\n{}", kills("at = '60s'"));
+    let Some(dir) = scenario("death", KEEPER, &faults) else { return };
+    let (search, branch) = shrink_with_branch(&dir);
     let kill = Command::new("kill").args(["-KILL", &branch.to_string()]).status();
     assert!(kill.is_ok_and(|status| status.success()), "the branch should still run");
-    let output = sweep.wait_with_output().expect("the sweep should end");
+    let output = search.wait_with_output().expect("shrinking should end");
     has(&String::from_utf8_lossy(&output.stderr), &[FALLBACK, "has died"]);
-    let document: Value = serde_json::from_slice(&output.stdout).expect("the output should be JSON");
-    assert_eq!(document["digest"], without_snapshots(&dir, line)["digest"]);
+    assert_same_without_snapshots(&dir, 1);
 }
 
 #[test]
 fn no_template_or_branch_outlives_a_killed_seedbed() {
-    let Some(dir) = scenario("orphans", KEEPER, "") else { return };
-    let (mut sweep, _) = sweep_with_branch(&dir, "sweep s.toml --seeds 1..4 --set budget.time=10h");
-    let processes = descendants(sweep.id());
-    sweep.kill().and_then(|()| sweep.wait()).expect("seedbed should be killed");
+    let Some(dir) = scenario("orphans", KEEPER, "budget.time = '10h'") else { return };
+    let (mut search, _) = shrink_with_branch(&dir);
+    let processes = descendants(search.id());
+    search.kill().and_then(|()| search.wait()).expect("seedbed should be killed");
     let have_ended = await_some(|| (!processes.iter().copied().any(is_alive)).then_some(()));
     assert!(have_ended.is_some(), "the processes {processes:?} should end");
 }

@@ -223,7 +223,7 @@ impl<'a> RunLimits<'a> {
     }
 
     /// The snapshots that [`read`](Self::read) would try for a spec.
-    pub(crate) fn snapshots_for(&self, spec: &RunSpec) -> Option<&Snapshots> {
+    fn snapshots_for(&self, spec: &RunSpec) -> Option<&Snapshots> {
         self.snapshots.filter(|snapshots| snapshots.fit(spec))
     }
 
@@ -237,7 +237,7 @@ impl<'a> RunLimits<'a> {
         // A signal may have spoilt the run.
         let is_refuted = differs && !self.is_interrupted();
         if is_refuted {
-            snapshots.abandon(DIFFERS_FROM_SNAPSHOT);
+            snapshots.abandon("a run has gone differently without its snapshot");
         }
         !is_refuted
     }
@@ -279,8 +279,6 @@ impl<R, E, F: FnMut(R)> ResultOrder<R, E, F> {
         }
     }
 }
-
-pub(crate) const DIFFERS_FROM_SNAPSHOT: &str = "a run has gone differently without its snapshot";
 
 const POISONED: &str = "a worker panicked while it held a lock of its batch";
 

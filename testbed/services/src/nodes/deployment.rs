@@ -176,7 +176,6 @@ impl Deployment {
 
     /// Lets all guests draw from the seed of a branch.
     pub(crate) fn redraw(&self) {
-        self.names.orders.take();
         for linux in self.live_kernels() {
             linux.redraw();
         }
