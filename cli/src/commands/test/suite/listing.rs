@@ -130,7 +130,8 @@ impl Lister<'_> {
             let whole = || vec![(String::new(), binary.arguments.clone())];
             let tests = if tool == Tool::Go { go_tests(binary) } else { rust_tests(binary) };
             for (name, arguments) in tests.unwrap_or_else(whole) {
-                let is_clear = binaries.len() == 1 && !name.is_empty();
+                // The other packages of Go have their folders in their names.
+                let is_clear = (binaries.len() == 1 || group == ".") && !name.is_empty();
                 let name = if is_clear { name } else { format!("{group} {name}").trim_end().to_owned() };
                 let mut case =
                     self.case(name, [vec![binary.program.display().to_string()], arguments].concat());

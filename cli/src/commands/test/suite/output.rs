@@ -15,6 +15,8 @@ static LOCATION: LazyLock<Regex> = LazyLock::new(|| {
 /// A place in one of these is no line of the project.
 const LIBRARY_PATHS: [&str; 7] =
     ["/src/runtime/", "/src/testing/", "/rustc/", "/lib/python", "/.cargo/registry/", "java.base/", "node:"];
+/// Rust prints this if a test unwraps the `join` of a thread that has panicked. That thread's panic is the cause.
+const JOINED_PANIC: &str = "Any { .. }";
 /// The last lines of Python's unittest, Rust's libtest and Go, if no test has run.
 const NO_TESTS: [&str; 3] =
     ["Ran 0 tests ", "test result: ok. 0 passed;", "testing: warning: no tests to run"];
@@ -48,7 +50,8 @@ pub(super) fn failing_lines(failed: &[String], passed: &[String]) -> Vec<String>
     let is_verdict =
         |line: &String| line.starts_with("--- FAIL: ") || line.starts_with("test result: FAILED");
     let index = match failed.iter().position(is_verdict) {
-        Some(verdict) if passed.is_empty() => failed[..verdict].iter().rposition(|line| is_failing(line)),
+        Some(verdict) if passed.is_empty() => (0..verdict)
+            .rfind(|&index| is_failing(&failed[index]) && !failed[index + 1].ends_with(JOINED_PANIC)),
         _ => None,
     };
     let Some(index) = index.or_else(|| failed.iter().position(|line| is_failing(line))) else {
@@ -101,6 +104,8 @@ mod tests {
         let caught =
             format!("thread 'b' panicked at src/a.rs:2:5:\nboom\n{rust}\ntest result: FAILED. 0 passed");
         assert_eq!(failing(&caught, ""), failing(rust, ""));
+        let unwrapped = "thread 'b' panicked at src/a.rs:6:5:\ncalled `unwrap` on an `Err` value: Any { .. }";
+        assert_eq!(failing(&format!("{rust}\n{unwrapped}\ntest result: FAILED"), ""), failing(rust, ""));
         let pytest = "test_a.py:8: in test_a\n    assert n == 3\nE   assert 2 == 3";
         assert_eq!(failing(pytest, ""), "test_a.py:8: in test_a | assert 2 == 3");
     }
