@@ -127,6 +127,7 @@ pub(crate) struct Scheduler {
     stalls: RefCell<Stalls>,
     pub(crate) tape: TapeDeck,
     loops: RefCell<BusyLoops>,
+    has_spun: Cell<bool>,
     brake: PollingBrake,
     busy: RefCell<BusyMeter>,
 }

@@ -99,11 +99,16 @@ impl<'a> Slice<'a> {
         }
         let periods = self.computed.as_millis() / WATCHDOG_PERIOD.as_millis();
         self.computed += WATCHDOG_PERIOD;
-        // The first stop may come at once. After that, examinations get rarer, so that they slow no computation much.
-        if !periods.is_power_of_two() {
+        // The first stop may come at once, so it is worth a look only on a machine that is known to spin. After that,
+        // examinations get rarer, so that they slow no computation much.
+        let has_spun = &self.kernel.scheduler.has_spun;
+        let is_due = if periods == 0 { has_spun.get() } else { periods.is_power_of_two() };
+        if !is_due {
             return Ok(Step::Resume);
         }
-        Ok(self.thread.tracee.park()?.map_or(Step::Resume, Step::Reached))
+        let stop = self.thread.tracee.park()?;
+        has_spun.update(|before| before || matches!(stop, Some(Stop::Spin(_))));
+        Ok(stop.map_or(Step::Resume, Step::Reached))
     }
 
     fn on_trap(&mut self) -> nix::Result<Step> {
