@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/wait.h>
+#include <time.h>
 #include <unistd.h>
 #include <xmmintrin.h>
 
@@ -21,6 +22,13 @@ static atomic_int has_answered;
 
 static volatile long *map(int sharing, int file) {
     return mmap(NULL, 2 * PAGE, PROT_READ | PROT_WRITE, sharing | (file < 0 ? MAP_ANONYMOUS : 0), file, 0);
+}
+
+// It reads the page of clocks, which the supervisor shares with its guests.
+static long microseconds(void) {
+    struct timespec now;
+    clock_gettime(CLOCK_MONOTONIC, &now);
+    return now.tv_sec * 1000000 + now.tv_nsec / 1000;
 }
 
 static void *keep_own_state(void *unused) {
@@ -82,6 +90,8 @@ int main(void) {
         // Only the watchdog ends this wait.
         if (round == 3) while (!atomic_exchange(&has_answered, 0)) {}
         has_answered = 0;
+        long before = microseconds();
         usleep(100000);
+        CHECK(microseconds() - before > 50000);
     }
 }
