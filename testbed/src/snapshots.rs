@@ -5,14 +5,16 @@
 
 use std::io;
 
+use run::RunSpec;
+use run::commands::PendingRun;
 pub use run::commands::{Snapshots, is_snapshot_server as is_server};
-use run::limit::Unfinished;
-use run::{RunResult, RunSpec};
 use serde::de::Error as _;
 use serde_json::{Error, Value};
 
 use crate::batch::{EndingReading, NamedReading, Reading};
+use crate::hunt::TrialReading;
 use crate::shrink::FailureReading;
+use crate::sweep::RecordReading;
 
 /// Does the work of a process that [`is_server`].
 ///
@@ -24,15 +26,13 @@ pub fn serve() -> io::Result<()> {
         match name.as_str() {
             EndingReading::NAME => read::<EndingReading>(settings, spec, run),
             FailureReading::NAME => read::<FailureReading>(settings, spec, run),
+            RecordReading::NAME => read::<RecordReading>(settings, spec, run),
+            TrialReading::NAME => read::<TrialReading>(settings, spec, run),
             _ => Err(Error::custom(format_args!("there is no reading `{name}`"))),
         }
     })
 }
 
-fn read<R: Reading>(
-    settings: Value,
-    spec: &RunSpec,
-    run: Result<RunResult, Unfinished>,
-) -> Result<Value, Error> {
+fn read<R: Reading>(settings: Value, spec: &RunSpec, run: PendingRun<'_>) -> Result<Value, Error> {
     serde_json::to_value(serde_json::from_value::<R>(settings)?.read(spec, run))
 }

@@ -185,6 +185,7 @@ pub(super) fn search(
     let pool = ThreadPool::of(args.jobs);
     let limits = Limits::new(args.limits, threads(args.jobs))?;
     let runner = interrupt::runner(&pool).with_limits(move || limits.watch());
+    let runner = runner.with_snapshots(limits.snapshots());
     let share = args.share.then(|| SharedFolder::open(args)).transpose()?;
     let watch = Stopwatch::start();
     let progress = Mutex::new(HuntProgress::start(args, term));
@@ -336,7 +337,7 @@ fn run_trials(
 ) -> Result<Vec<NumberedTrial>, Problem> {
     let end = runner.in_order(
         numbers,
-        |number, limits| hunt.run(*number, &mut limits.watch()).map(|trial| (*number, trial)),
+        |number, limits| hunt.run_within(*number, limits).map(|trial| (*number, trial)),
         |(_, trial)| is_last(trial),
         read,
     )?;

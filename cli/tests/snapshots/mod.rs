@@ -1,5 +1,7 @@
 //! Runs that continue from a snapshot of their start-up.
 
+mod sharing;
+
 use std::fs;
 use std::process::{Child, Command, Stdio};
 use std::time::Duration;

@@ -30,6 +30,7 @@ mod traffic;
 
 use checker::models::AnyModel;
 use harness::plan::{KINDS, KindInfo};
+use harness::report::limit::Unfinished;
 
 pub use self::run::{
     Snapshots, check_pattern, check_test_folder, examine_host, guest_cpu_time, is_snapshot_server,
@@ -39,8 +40,9 @@ use crate::model::Service;
 pub use crate::template::{
     NODE_PLACEHOLDERS, REQUEST_PLACEHOLDERS, Template, TemplateError, Vocabulary, placeholders,
 };
+use harness::spec::CommandSpec;
 pub use harness::spec::protocols::operations;
-use harness::spec::{CommandSpec, ServiceSpec};
+use harness::{RunContext, RunResult};
 
 /// The [name](harness::spec::SystemSpec::name) of a system of commands.
 pub const SYSTEM_NAME: &str = "command";
@@ -53,6 +55,9 @@ pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
 } else {
     Some("this build lacks the feature `commands`")
 };
+
+/// Carries out a run with the observers of a context.
+pub type PendingRun<'a> = Box<dyn FnOnce(RunContext) -> Result<RunResult, Unfinished> + 'a>;
 
 /// The facts of a host that can run commands.
 #[non_exhaustive]
@@ -93,9 +98,8 @@ pub fn check(commands: &CommandSpec, options: &serde_json::Value) -> Result<(), 
         }
         first_starts.extend(processes.iter().map(|process| process.command(0, true)));
     }
-    let probes = commands.services.iter().flat_map(|service| [&service.ready, &service.healthy]);
     let texts = commands.variables_and_files().flat_map(|(name, text)| [name, text]);
-    let texts = texts.chain(client.headers.values()).chain(probes.flat_map(|probe| &probe.path));
+    let texts = texts.chain(client.headers.values()).chain(commands.probes().flat_map(|probe| &probe.path));
     let requests = client.requests.values().flat_map(|request| [&request.request, &request.body]);
     let parsed =
         commands.commands().chain(&first_starts).map(|text| Template::parse_command_with(text, &known));
@@ -108,6 +112,6 @@ pub fn check(commands: &CommandSpec, options: &serde_json::Value) -> Result<(), 
     }
     let patterns =
         output.leader.iter().chain(&output.follower).chain(&output.fail).chain(output.sometimes.values());
-    let awaited = commands.services.iter().flat_map(ServiceSpec::awaited_lines);
+    let awaited = commands.probes().flat_map(|probe| &probe.output);
     patterns.chain(awaited).try_for_each(|pattern| check_pattern(pattern))
 }

@@ -82,13 +82,13 @@ impl Service {
         let mut rules = ServiceSpec::default();
         rules.ready_within = ServiceSpec::READY_WITHIN;
         rules.stop_timeout = ServiceSpec::STOP_TIMEOUT;
+        rules.ready = commands.ready.clone().unwrap_or_default();
         let has_test = commands.test.is_some();
         Self {
             is_named: false,
             // A terminal changes the output of some programs. So a cluster gets one only if its lines have a meaning.
-            has_terminal: has_test || has_patterns(&commands.output),
-            // Only a test waits for a cluster.
-            is_probed: has_test,
+            has_terminal: has_test || has_patterns(&commands.output) || rules.ready.output.is_some(),
+            is_probed: has_test || commands.ready.is_some(),
             ..Self::new(name, replicas, own, rules)
         }
     }

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use super::{HostFacts, UNAVAILABLE};
+use super::{HostFacts, PendingRun, UNAVAILABLE};
 use harness::report::limit::{Ask, Unfinished};
 use harness::spec::CommandSpec;
 use harness::{RunContext, RunResult, RunSpec};
@@ -89,8 +89,13 @@ impl Snapshots {
         false
     }
 
+    /// Never.
+    pub fn serve_many(&self, _: &RunSpec, _: &mut Ask<'_>) -> bool {
+        false
+    }
+
     /// Leaves each run to the caller.
-    pub fn run<T>(&self, _: &RunSpec, _: Value, _: &mut Ask<'_>) -> Option<T> {
+    pub fn run<T>(&self, _: &RunSpec, _: Value, _: bool, _: &mut Ask<'_>) -> Option<T> {
         None
     }
 
@@ -111,7 +116,7 @@ pub fn is_snapshot_server() -> bool {
 /// # Errors
 /// None.
 pub fn serve_snapshots(
-    _: fn(Value, &RunSpec, Result<RunResult, Unfinished>) -> serde_json::Result<Value>,
+    _: fn(Value, &RunSpec, PendingRun<'_>) -> serde_json::Result<Value>,
 ) -> std::io::Result<()> {
     Ok(())
 }

@@ -216,28 +216,24 @@ impl<'a> RunLimits<'a> {
 
     /// Carries out a run without observers, from a snapshot if it can have one.
     pub(crate) fn read<R: Reading>(&self, spec: &RunSpec, reading: &R) -> R::Facts {
-        let of_branch =
-            |snapshots: &Snapshots| snapshots.run(spec, NamedReading::value_of(reading), &mut self.watch());
-        let facts = self.snapshots_for(spec).and_then(of_branch);
-        facts.unwrap_or_else(|| reading.read(spec, self.run(spec, RunContext::default())))
+        reading.perform(spec, self.snapshots, &mut self.watch())
     }
 
-    /// The snapshots that [`read`](Self::read) would try for a spec.
-    fn snapshots_for(&self, spec: &RunSpec) -> Option<&Snapshots> {
-        self.snapshots.filter(|snapshots| snapshots.fit(spec))
+    pub(crate) fn snapshots(&self) -> Option<&'a Snapshots> {
+        self.snapshots
     }
 
     /// Whether a run from the start has the digest that [`read`](Self::read) has found. Otherwise no further run uses a
     /// snapshot.
     pub(crate) fn confirms(&self, spec: &RunSpec, digest: Digest) -> bool {
-        let Some(snapshots) = self.snapshots_for(spec) else { return true };
+        let Some(snapshots) = self.snapshots.filter(|snapshots| snapshots.fit(spec)) else { return true };
         let mut context = RunContext::default();
         context.earlier_digest = Some(digest);
         let differs = self.run(spec, context).is_ok_and(|run| run.report.digest != digest);
         // A signal may have spoilt the run.
         let is_refuted = differs && !self.is_interrupted();
         if is_refuted {
-            snapshots.abandon("a run has gone differently without its snapshot");
+            snapshots.abandon(DIFFERS_FROM_SNAPSHOT);
         }
         !is_refuted
     }
@@ -279,6 +275,8 @@ impl<R, E, F: FnMut(R)> ResultOrder<R, E, F> {
         }
     }
 }
+
+pub(crate) const DIFFERS_FROM_SNAPSHOT: &str = "a run has gone differently without its snapshot";
 
 const POISONED: &str = "a worker panicked while it held a lock of its batch";
 

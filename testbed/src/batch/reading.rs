@@ -1,20 +1,34 @@
 //! Readings: the facts that a search needs of a run, in a form that another process can find.
 
-use run::limit::Unfinished;
-use run::{RunResult, RunSpec};
+use run::commands::{PendingRun, Snapshots};
+use run::limit::Ask;
+use run::{RunContext, RunSpec};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::RunData;
+use crate::registry::run_spec_within;
 use crate::report::Ending;
 
 /// Reduces a run to plain data. Each implementation must be listed in [`crate::snapshots`].
 pub(crate) trait Reading: Serialize + DeserializeOwned {
     const NAME: &str;
+    /// Whether it gives its run a collector of coverage. It may attach no other observer.
+    const HAS_COVERAGE: bool = false;
     type Facts: RunData;
 
-    fn read(&self, spec: &RunSpec, run: Result<RunResult, Unfinished>) -> Self::Facts;
+    fn read(&self, spec: &RunSpec, run: PendingRun<'_>) -> Self::Facts;
+
+    /// Reads a run, from a snapshot if it can have one.
+    fn perform(&self, spec: &RunSpec, snapshots: Option<&Snapshots>, exceeded: &mut Ask<'_>) -> Self::Facts {
+        let of_branch = snapshots.filter(|snapshots| snapshots.fit(spec)).and_then(|snapshots| {
+            let reading = NamedReading { name: Self::NAME.to_owned(), settings: serde_json::json!(self) };
+            snapshots.run(spec, serde_json::json!(reading), Self::HAS_COVERAGE, exceeded)
+        });
+        of_branch
+            .unwrap_or_else(|| self.read(spec, Box::new(|context| run_spec_within(spec, context, exceeded))))
+    }
 }
 
 /// Any reading, on its way to the branch of a snapshot.
@@ -22,12 +36,6 @@ pub(crate) trait Reading: Serialize + DeserializeOwned {
 pub(crate) struct NamedReading {
     pub(crate) name: String,
     pub(crate) settings: Value,
-}
-
-impl NamedReading {
-    pub(super) fn value_of<R: Reading>(reading: &R) -> Value {
-        serde_json::json!(Self { name: R::NAME.to_owned(), settings: serde_json::json!(reading) })
-    }
 }
 
 /// Reads how a run has ended.
@@ -38,7 +46,7 @@ impl Reading for EndingReading {
     const NAME: &str = "ending";
     type Facts = Ending;
 
-    fn read(&self, _: &RunSpec, run: Result<RunResult, Unfinished>) -> Ending {
-        run.map_or_else(Ending::Limit, |run| run.ending)
+    fn read(&self, _: &RunSpec, run: PendingRun<'_>) -> Ending {
+        run(RunContext::default()).map_or_else(Ending::Limit, |run| run.ending)
     }
 }

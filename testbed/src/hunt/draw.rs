@@ -13,7 +13,7 @@ use super::branch::HEALING;
 use super::corpus::ParentRun;
 use super::round::TrialPlan;
 use super::strike::StruckMoment;
-use super::tour::Tour;
+use super::tour_plan::{StreamPosition, TourPlan};
 use crate::plan::{Kind, Target, is_of_swarm};
 use crate::planning::fit::least_time;
 use crate::report::BasisFact;
@@ -32,7 +32,7 @@ pub(super) struct TrialRun {
     /// See [`ParentRun::tactics`].
     pub(super) tactics: Vec<u32>,
     pub(super) strike: Option<StruckMoment>,
-    pub(super) tour: Option<Tour>,
+    pub(super) tour: Option<TourPlan>,
 }
 
 impl From<RunSpec> for TrialRun {
@@ -93,10 +93,17 @@ impl Hunt<'_> {
             TrialPlan::Given(spec) => return Ok(RunSpec::clone(spec).into()),
             TrialPlan::Survey => self.planner(swarm(), short_seed(swarm(), seed, rng))?.spec.into(),
             TrialPlan::Tour(itinerary) => {
-                let planner = self.planner(swarm(), short_seed(swarm(), seed, rng))?;
-                let tour = Tour::new(planner, itinerary.clone(), self.head_start, rng.clone());
-                let spec = tour.spec().clone();
-                TrialRun { tour: Some(tour), ..spec.into() }
+                let spec = self.scenario.spec(short_seed(swarm(), seed, rng), self.bug)?;
+                let plan = TourPlan {
+                    swarm: swarm().clone(),
+                    spec,
+                    stateless: self.stateless_nodes(),
+                    itinerary: itinerary.clone(),
+                    from: self.head_start,
+                    draws: StreamPosition::of(rng),
+                };
+                let spec = plan.tour().spec().clone();
+                TrialRun { tour: Some(plan), ..spec.into() }
             }
             TrialPlan::Strike(strike) => {
                 let planner = self.planner(swarm(), strike.parent.seed)?;

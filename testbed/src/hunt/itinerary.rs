@@ -14,6 +14,7 @@ use std::time::Duration;
 use rand::Rng;
 use rand::seq::IndexedRandom;
 use run::coverage::{NodeStep, NodeTask, Point};
+use serde::{Deserialize, Serialize};
 
 use super::blow::Blow;
 use super::sites::{Family, family_of};
@@ -42,7 +43,7 @@ const PURSUITS: f64 = 0.3;
 /// This bounds the memory.
 const FAILOVERS_MAX: usize = 256;
 
-#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 struct Aim {
     family: Family,
     blow: Blow,
@@ -51,7 +52,7 @@ struct Aim {
 }
 
 /// The steps that runs have reached without any fault, each with the call before it.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 struct UsualSteps(Arc<BTreeSet<(Family, Option<NodeStep>)>>);
 
 impl UsualSteps {
@@ -64,11 +65,27 @@ impl UsualSteps {
 /// The most occurrences of each point in a run.
 type PointCounts = Arc<BTreeMap<Point, u64>>;
 
+/// The keys of a map in JSON must be texts.
+mod as_pairs {
+    use serde::{Deserialize, Deserializer, Serializer};
+
+    use super::{Arc, Point, PointCounts};
+
+    pub(super) fn serialize<S: Serializer>(counts: &PointCounts, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_seq(counts.iter())
+    }
+
+    pub(super) fn deserialize<'de, D: Deserializer<'de>>(deserializer: D) -> Result<PointCounts, D::Error> {
+        Vec::<(Point, u64)>::deserialize(deserializer).map(|pairs| Arc::new(pairs.into_iter().collect()))
+    }
+}
+
 /// The aims of one tour. A tour without any strikes everywhere.
-#[derive(Clone, Default)]
+#[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Itinerary {
     aims: BTreeSet<Aim>,
     usual: UsualSteps,
+    #[serde(with = "as_pairs")]
     counts: PointCounts,
     /// Whether one of its steps has shown only after a fault.
     pub(super) needs_faults: bool,

@@ -31,11 +31,13 @@ mod itinerary;
 mod opening;
 mod places;
 mod pursuit;
+mod reading;
 mod round;
 mod sites;
 mod stir;
 mod strike;
 mod tour;
+mod tour_plan;
 mod trial;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,9 +55,11 @@ use self::corpus::StateCorpus;
 use self::execution::with_aimed_faults;
 pub use self::opening::HuntStage;
 use self::places::LivePlaces;
+pub(crate) use self::reading::TrialReading;
 use self::round::TrialPlan;
 use self::sites::SiteBook;
 pub use self::trial::Trial;
+use crate::batch::RunLimits;
 use crate::report::{Basis, Ending, Properties};
 use crate::scenario::{KnownFinding, Scenario, ScenarioError};
 use crate::usual::{Shift, UsualTally};
@@ -153,7 +157,15 @@ impl<'a> Hunt<'a> {
     /// # Errors
     /// As [`Hunt::spec`].
     pub fn run(&self, number: u64, exceeded: &mut Ask<'_>) -> Result<Trial, ScenarioError> {
-        Ok(self.run_drawn(self.plan_of(number), &self.draw(number)?, exceeded))
+        Ok(self.run_drawn(self.plan_of(number), &self.draw(number)?, None, exceeded))
+    }
+
+    /// The same within the limits of a runner, and from its snapshots.
+    ///
+    /// # Errors
+    /// As [`Hunt::spec`].
+    pub fn run_within(&self, number: u64, limits: &RunLimits<'_>) -> Result<Trial, ScenarioError> {
+        Ok(self.run_drawn(self.plan_of(number), &self.draw(number)?, limits.snapshots(), &mut limits.watch()))
     }
 
     /// Ends the round. `trials` are its results in order, or the first of them.

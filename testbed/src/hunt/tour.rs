@@ -15,6 +15,7 @@ use rand::Rng;
 use rand::seq::IndexedRandom;
 use rand_chacha::ChaCha8Rng;
 use run::coverage::{NodeStep, NodeTask, Occurrence, Point, StepGuide};
+use serde::{Deserialize, Serialize};
 
 use super::blow::{Blow, BlowPlanner, length};
 use super::countdown::{Countdown, CountdownRange};
@@ -91,6 +92,7 @@ const AFTER_ERRORS: [(Sequel, u32); 4] =
     [(Sequel::Chain, 1), (Sequel::Rest, 0), (Sequel::Aftermath, 4), (Sequel::LateAftermath, 3)];
 
 /// A blow that a tour has dealt.
+#[derive(Serialize, Deserialize)]
 pub(super) struct TourStrike {
     pub(super) point: Point,
     pub(super) blow: Blow,
@@ -99,7 +101,7 @@ pub(super) struct TourStrike {
 }
 
 /// What a tour has done and seen. Its trial reads that afterwards.
-#[derive(Default)]
+#[derive(Default, Serialize, Deserialize)]
 pub(super) struct TourLog {
     pub(super) strikes: Vec<TourStrike>,
     /// The times that the cluster took to replace a leader.

@@ -42,6 +42,10 @@ const PURPOSE: Purpose = Purpose::new("plan");
 /// A runtime such as Go's runs one thread of the program for each core. With one core, a stall would stop them all.
 pub(crate) const CORES_FOR_STALLS: NonZeroU16 = NonZeroU16::new(2).expect("two is not zero");
 
+/// One seed in this many has a start-up of its own, so that a sweep still finds the races there.
+const OWN_START_UP_EVERY: u64 = 8;
+const SHARED_START_UP: Seed = Seed(0);
+
 /// The random streams of one spec.
 #[derive(Clone, Copy)]
 pub(super) struct RandomStreams(Keys);
@@ -76,6 +80,17 @@ impl Scenario {
     /// If the protocol refuses the options that this seed draws.
     pub fn spec(&self, seed: Seed, bug: Option<Bug>) -> Result<RunSpec, ScenarioError> {
         self.spec_as_listed(seed, bug).map(|spec| self.with_first_leader(spec))
+    }
+
+    /// See [`RunSpec::start_up_seed`].
+    fn start_up_seed(&self, seed: Seed) -> Option<Seed> {
+        let commands = self.commands().filter(|commands| commands.awaits_servers())?;
+        // Such a test draws its template and its first command during the start-up.
+        let has_folder =
+            commands.has_templates() || commands.test.as_ref().is_some_and(|it| it.folder.is_some());
+        let is_shared =
+            self.file.cluster.share_setup && !has_folder && !seed.0.is_multiple_of(OWN_START_UP_EVERY);
+        is_shared.then_some(SHARED_START_UP)
     }
 
     fn shared_interfaces(&self) -> sim::config::InterfaceOwners {
@@ -226,6 +241,8 @@ impl Scenario {
         spec.quiet_from = quiet_from;
         let stretch = time.as_nanos().div_ceil(usual_time.as_nanos()) as u64;
         spec.events = choices.make("budget.events", &file.budget.events.value).saturating_mul(stretch);
+        // A long run spends little of its time on the start-up.
+        spec.start_up_seed = self.start_up_seed(seed).filter(|_| stretch == 1);
         let versions = registry::versions(&spec.system);
         let mut upgrades = self.faults.iter().filter(|fault| fault.action.kind == Kind::Upgrade);
         if let (1, Some(fault)) = (versions, upgrades.next()) {

@@ -86,6 +86,8 @@ impl Neighbourhood<'_> {
             Distance::Scenario => return self.drawn_anew(seed),
         };
         spec.world.seed = seed;
+        // The failure may need a race of the start-up.
+        spec.start_up_seed = None;
         if matches!(distance, Distance::Operations | Distance::Repeated) {
             spec.seed = seed;
         }

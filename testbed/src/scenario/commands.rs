@@ -207,6 +207,7 @@ fn refuse_stray_keys(file: &File, problems: &mut ProblemList) {
     let tables = [
         cluster.client.as_ref().filter(|_| sql::client(cluster).is_none()).map(|it| &it.span),
         cluster.output.as_ref().map(|it| &it.span),
+        cluster.ready.as_ref().map(|it| &it.span),
     ];
     if let Some(span) = texts.map(|text| &text.span).chain(tables.into_iter().flatten()).next() {
         problems.add_with_help::<()>(
@@ -244,6 +245,13 @@ impl TemplateReader<'_> {
             shared,
             &NodeOverrides { command, setup, beside, ..NodeOverrides::of_tables(&none, &none) },
         );
+        if let Some(given) = &cluster.ready {
+            let probe = self.probe(given);
+            if probe.has_exited {
+                self.refuse(&given.span, "a node of a cluster must not exit", "write a table [service.NAME]");
+            }
+            spec.ready = Some(probe);
+        }
         for (name, overrides) in &cluster.node.0 {
             let number = name.value.strip_prefix('n').and_then(|number| number.parse().ok());
             match number.filter(|number| (1..=cluster.nodes.value.max()).contains(number)) {

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use run::commands::fault_kinds;
+use serde::{Deserialize, Serialize};
 
 use super::check::ScenarioBounds;
 use super::decode::WithSpan;
@@ -59,7 +60,7 @@ pub(crate) enum FaultTiming {
 }
 
 /// A validated swarm.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SwarmSpec {
     pub(crate) kinds: Vec<Kind>,
     /// The operator's commands and the services' own faults that the kind `operator` stands for.
@@ -80,7 +81,7 @@ pub(crate) struct SwarmSpec {
 }
 
 /// How far Seedbed fits a swarm to Linux programs. See `planning/fit.rs`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub(crate) enum SwarmFit {
     /// The scenario sets the faults' times or lengths, turns the swarm off, or has no Linux programs.
     None,

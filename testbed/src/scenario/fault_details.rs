@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use contract::NodeId;
 use run::spec::{CommandSpec, FaultDetails};
+use serde::{Deserialize, Serialize};
 
 use super::decode::{OneOrMany, WithSpan, section};
 use super::diagnostic::{ProblemList, Span, suggest};
@@ -31,7 +32,7 @@ section! {
 }
 
 /// An operator's command or a fault of the services' own, as a swarm draws it.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct SwarmOperator {
     /// The name of its faults.
     pub(crate) name: String,

@@ -24,7 +24,7 @@ pub(super) trait ScalarValue: Drawable + Decode {
 }
 
 /// A share of a whole, 0 to 1.
-#[derive(Clone, Copy, Debug, PartialEq, PartialOrd)]
+#[derive(Clone, Copy, Debug, PartialEq, PartialOrd, serde::Serialize, serde::Deserialize)]
 pub(crate) struct Proportion(pub(crate) f64);
 
 /// A rate per second, above 0.

@@ -25,7 +25,7 @@ use super::rows::Row;
 use super::scalar::{
     BitRate, ByteSize, Multiplier, Proportion, RandomizableField, RatePerSecond, RelativeWeight,
 };
-use super::services::Service;
+use super::services::{Readiness, Service};
 use super::sql::Isolation;
 use super::target::{PartitionGroups, TargetList, TargetSchema};
 use crate::measure::Claim;
@@ -144,8 +144,10 @@ section! {
         "command" command: Option<WithSpan<OneOrMany>>,
         /// Commands that run once on each node, on the empty disk.
         "setup" setup: Option<OneOrMany>,
-        /// Whether all seeds share the files of one `setup`, here and in services. Turn it off if `setup` makes random choices.
+        /// Whether all seeds share the files of one `setup`, and most share one slow start-up. Turn it off if those make random choices.
         "share-setup" share_setup: bool = "true",
+        /// If given, the workload and the faults wait until each node passes this check, as they do for services.
+        "ready" ready: Option<WithSpan<Readiness>>,
         /// Further processes of each node.
         "beside" beside: Option<OneOrMany>,
         /// Environment variables of all commands.

@@ -390,7 +390,7 @@ impl TemplateReader<'_> {
         address
     }
 
-    fn probe(&mut self, WithSpan { value: given, span }: &WithSpan<Readiness>) -> Probe {
+    pub(super) fn probe(&mut self, WithSpan { value: given, span }: &WithSpan<Readiness>) -> Probe {
         let mut probe = Probe::default();
         probe.port = given.port.as_ref().map(|port| port.value);
         probe.path = given.path.as_ref().map(|path| self.checked(path, Template::parse_with));

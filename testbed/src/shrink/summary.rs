@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use contract::{ClientId, EventKind, Outcome, Time};
-use run::limit::Unfinished;
-use run::{RunResult, RunSpec};
+use run::commands::PendingRun;
+use run::{RunContext, RunResult, RunSpec};
 use serde::{Deserialize, Serialize};
 use sim::code::BusyLoop;
 
@@ -25,8 +25,8 @@ impl Reading for FailureReading {
     /// The run's events, and its summary or the ending of a run without a violation.
     type Facts = (u64, Result<Box<FailureSummary>, Ending>);
 
-    fn read(&self, spec: &RunSpec, run: Result<RunResult, Unfinished>) -> Self::Facts {
-        match run {
+    fn read(&self, spec: &RunSpec, run: PendingRun<'_>) -> Self::Facts {
+        match run(RunContext::default()) {
             Ok(run) => (run.report.world.events, FailureSummary::of(spec, run, &self.known).map(Box::new)),
             // An aborted run does not count its events, so it costs its whole budget.
             Err(unfinished) => (spec.events, Err(Ending::Limit(unfinished))),
@@ -93,8 +93,6 @@ impl FailureSummary {
 
 #[cfg(test)]
 mod tests {
-    use run::RunContext;
-
     use super::*;
     use crate::batch::tests::{assert_crosses_a_pipe, failing_spec};
     use crate::registry::run_spec;

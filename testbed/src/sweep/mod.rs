@@ -31,6 +31,7 @@ pub use sim::code::{FileCoverage, FunctionCoverage};
 
 pub use caveat::{Caveat, Conclusion};
 pub use kinds::KindEffect;
+pub(crate) use record::RecordReading;
 pub use record::{RunRecord, summary, summary_evidence};
 pub use select::{Selection, SelectionError};
 pub use tally::{Count, Group, Outcome, Tally};

@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use contract::Seed;
-use run::limit::{Ask, Exceeded, Unfinished};
+use run::commands::PendingRun;
+use run::limit::{Ask, Unfinished};
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
 use super::control::control_of;
 use super::isolated::Question;
 use super::{Outcome, Tally, Task, Work};
+use crate::batch::{DIFFERS_FROM_SNAPSHOT, Reading, RunLimits};
 use crate::plan::Kind;
 use crate::registry::run_spec_within;
 use crate::replay::SavedRun;
@@ -118,8 +120,9 @@ pub struct RunRecord {
 
 /// A record with the parts that its line in a file omits.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct WholeRecord {
+pub(crate) struct WholeRecord {
     pub(super) record: RunRecord,
+    load: Duration,
     violation: Option<Box<Violation>>,
     replay: Option<Box<SavedRun>>,
     further: Vec<Self>,
@@ -129,14 +132,36 @@ impl From<RunRecord> for WholeRecord {
     fn from(mut record: RunRecord) -> Self {
         record.finding = None;
         let further = record.further.drain(..).map(Self::from).collect();
-        Self { violation: record.violation.take(), replay: record.replay.take(), further, record }
+        Self {
+            violation: record.violation.take(),
+            replay: record.replay.take(),
+            further,
+            load: record.load,
+            record,
+        }
     }
 }
 
 impl From<WholeRecord> for RunRecord {
-    fn from(WholeRecord { record, violation, replay, further }: WholeRecord) -> Self {
-        Self { replay, further: further.into_iter().map(Self::from).collect(), ..record }
+    fn from(WholeRecord { record, load, violation, replay, further }: WholeRecord) -> Self {
+        Self { replay, load, further: further.into_iter().map(Self::from).collect(), ..record }
             .with_violation(violation)
+    }
+}
+
+/// Reads a run for a sweep.
+#[derive(Serialize, Deserialize)]
+pub(crate) struct RecordReading {
+    claims: Vec<UsualClaim>,
+    known: Vec<KnownFinding>,
+}
+
+impl Reading for RecordReading {
+    const NAME: &str = "record";
+    type Facts = WholeRecord;
+
+    fn read(&self, _: &RunSpec, run: PendingRun<'_>) -> WholeRecord {
+        RunRecord::of_result(run(RunContext::default()), &self.claims, &self.known).into()
     }
 }
 
@@ -175,19 +200,19 @@ fn is_default<T: Default + PartialEq>(value: &T) -> bool {
 impl RunRecord {
     /// Runs a task, and goes on beyond each failed assertion. `on_failure` gets the first new finding, before its run
     /// is repeated.
-    pub(super) fn run<L: FnMut() -> Option<Exceeded>>(
+    pub(super) fn run(
         work: &Work,
         task: Task,
-        limits: impl Fn() -> L,
+        limits: &RunLimits<'_>,
         on_failure: impl Fn(Task, Self),
     ) -> Result<Self, ScenarioError> {
         let mut spec = work.scenarios[task.scenario].spec(work.seeds.get(task.seed_index), work.bug)?;
-        let mut record = Self::checked(work, task, &spec, &limits, &on_failure);
+        let mut record = Self::checked(work, task, &spec, limits, &on_failure);
         if task.seed_index == 0
             && record.is_pass()
             && let Some(control) = control_of(&spec, record.load)
         {
-            record.add_control(&control, &mut limits());
+            record.add_control(&control, &mut limits.watch());
         }
         let mut beyond = record.spec_beyond(&spec);
         while let Some(next) = beyond {
@@ -198,7 +223,7 @@ impl RunRecord {
                     on_failure(task, provisional);
                 }
             };
-            let later = Self::checked(work, task, &spec, &limits, &unless_reported);
+            let later = Self::checked(work, task, &spec, limits, &unless_reported);
             beyond = later.spec_beyond(&spec);
             record = record.continued_by(later);
         }
@@ -238,11 +263,11 @@ impl RunRecord {
     }
 
     /// Carries out one run of a task. Some run twice, as a check of determinism. `on_failure` is called between the two.
-    fn checked<L: FnMut() -> Option<Exceeded>>(
+    fn checked(
         work: &Work,
         task: Task,
         spec: &RunSpec,
-        limits: &impl Fn() -> L,
+        limits: &RunLimits<'_>,
         on_failure: &impl Fn(Task, Self),
     ) -> Self {
         let (seed, number) = (work.seeds.get(task.seed_index), work.seeds.number(task.seed_index));
@@ -250,12 +275,21 @@ impl RunRecord {
         let known = scenario.known_findings();
         let run = |context| match work.ask_child(spec, Question::Record(known.to_vec())) {
             Some(answer) => answer.map_or_else(Self::unfinished, <Self as From<WholeRecord>>::from),
-            None => Self::once(spec, scenario.usual(), known, context, &mut limits()),
+            None => Self::once(spec, scenario.usual(), known, context, &mut limits.watch()),
         };
-        let mut context = RunContext::default();
-        context.functions.clone_from(&work.functions);
         let host = twice::HostWatch::start(spec);
-        let mut record = run(context);
+        // A branch cannot report its functions.
+        let snapshots = limits.snapshots().filter(|_| work.functions.is_none());
+        let snapshots = snapshots.filter(|snapshots| snapshots.serve_many(spec, &mut limits.watch()));
+        let mut record = if snapshots.is_some() {
+            limits
+                .read(spec, &RecordReading { claims: scenario.usual().to_vec(), known: known.to_vec() })
+                .into()
+        } else {
+            let mut context = RunContext::default();
+            context.functions.clone_from(&work.functions);
+            run(context)
+        };
         let is_violation = record.new_signature().is_some();
         let number = (number != seed.0).then_some(number);
         let of_task = |record| Self {
@@ -275,7 +309,7 @@ impl RunRecord {
             let repeat = |mut context: RunContext| {
                 context.earlier_digest = record.digest;
                 match is_violation && spec.system.commands.is_some() {
-                    true => Self::with_replay(scenario, spec, context, &mut limits()),
+                    true => Self::with_replay(scenario, spec, context, &mut limits.watch()),
                     false => run(context),
                 }
             };
@@ -288,6 +322,11 @@ impl RunRecord {
                     record.unstable = !record.agrees_with(&second);
                     record.replay = second.replay;
                 }
+            }
+            // The snapshot may be to blame, so two runs without one decide.
+            if let Some(snapshots) = snapshots.filter(|_| record.unstable) {
+                snapshots.abandon(DIFFERS_FROM_SNAPSHOT);
+                return Self::checked(work, task, spec, limits, on_failure);
             }
             // Either run may have read half a file, so neither says anything about the program.
             if record.unstable

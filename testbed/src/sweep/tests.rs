@@ -1,11 +1,13 @@
-use std::cell::Cell;
 use std::sync::Mutex;
+use std::sync::atomic::AtomicU32;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use contract::Seed;
 use run::limit::Exceeded;
 
 use super::*;
+use crate::batch::Runner;
 use crate::batch::tests::{assert_crosses_a_pipe, failing_scenario};
 use crate::scenario::{Scenario, Seeds};
 use crate::shrink::InTurn;
@@ -70,13 +72,14 @@ fn seed_of_a_timed_out_run_is_listed_as_still_to_run() {
 
 #[test]
 fn first_seed_runs_twice_to_check_determinism() {
-    let (work, runs) = (flaky(Seeds::range(0, 1)), Cell::new(0));
-    let limits = || {
-        runs.set(runs.get() + 1);
+    let work = flaky(Seeds::range(0, 1));
+    let runs = AtomicU32::new(0);
+    let runner = Runner::new(&InTurn).with_limits(|| {
+        runs.fetch_add(1, Relaxed);
         || None
-    };
-    let record = RunRecord::run(&work, Task { seed_index: 0, scenario: 0 }, limits, |_, _| {});
-    assert_eq!((record.map(|record| record.unstable), runs.get()), (Ok(false), 2));
+    });
+    let record = RunRecord::run(&work, Task { seed_index: 0, scenario: 0 }, runner.limits(), |_, _| {});
+    assert_eq!((record.map(|record| record.unstable), runs.load(Relaxed)), (Ok(false), 2));
 }
 
 #[test]

@@ -135,7 +135,7 @@ impl Work {
                 on_failure(task, record);
             }
         };
-        RunRecord::run(self, task, || limits.watch(), unless_interrupted).map(WholeRecord::from)
+        RunRecord::run(self, task, limits, unless_interrupted).map(WholeRecord::from)
     }
 
     /// Draws the plan of a run that has a record.

@@ -119,6 +119,8 @@ impl TimingSearch {
     /// If the scenario gives no run.
     pub fn new(scenario: &Scenario, seed: Seed) -> Result<Self, ScenarioError> {
         let mut spec = scenario.spec(seed, None)?;
+        // The seed of each trial must also vary the start-up.
+        spec.start_up_seed = None;
         spec.schedule.clear();
         spec.expectations.clear();
         spec.settings.hashed_folders = false;

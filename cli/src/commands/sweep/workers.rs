@@ -85,6 +85,7 @@ fn run_tasks(
     let has_processes = !work.isolation.is_empty() || work.scenarios.iter().any(|it| it.commands().is_some());
     let is_cancelled = || interrupt::is_older_than(if has_processes { Duration::ZERO } else { GRACE });
     let runner = Runner::new(pool).with_limits(move || limits.watch()).with_interruption(is_cancelled);
+    let runner = runner.with_snapshots(limits.snapshots());
     let on_failure = |task, record| _ = sender.send(Message::Provisional(task, record));
     work.run_on(&runner, tasks, on_failure, |task, result| {
         // A failure may end the sweep, but its replay takes as long as several runs. So its worker waits.

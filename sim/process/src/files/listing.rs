@@ -6,7 +6,7 @@
 //!
 //! *Not modelled:* `.` and `..` always come first here. On ext4 they do so only in a large folder.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::rc::Rc;
@@ -22,7 +22,7 @@ const PURPOSE: Purpose = Purpose::new("folder-order");
 /// The orders of all folders in one run. They outlive the crashes of machines.
 #[derive(Clone)]
 pub struct FolderOrders {
-    keys: Keys,
+    keys: Rc<Cell<Keys>>,
     /// The folders whose order a guest has seen. That matters to a run that takes over another one's set-up.
     seen: Rc<RefCell<FolderKeys>>,
 }
@@ -50,7 +50,12 @@ pub(crate) struct FolderLine {
 impl FolderOrders {
     /// The orders that a seed draws.
     pub fn new(seed: Seed) -> Self {
-        Self { keys: Keys::new(seed), seen: Rc::default() }
+        Self { keys: Rc::new(Cell::new(Keys::new(seed))), seen: Rc::default() }
+    }
+
+    /// Draws the orders of all folders that no guest has listed so far from another seed.
+    pub fn redraw(&self, seed: Seed) {
+        self.keys.set(Keys::new(seed));
     }
 
     pub(crate) fn seen(&self) -> FolderKeys {
@@ -68,7 +73,7 @@ impl FolderOrders {
             Some(Address::Node(node)) => 1 << 16 | u64::from(node.0),
             Some(Address::Client(client)) => 2 << 16 | u64::from(client.0),
         };
-        self.seen.borrow().0.get(&folder).copied().unwrap_or_else(|| self.keys.key(PURPOSE, entity))
+        self.seen.borrow().0.get(&folder).copied().unwrap_or_else(|| self.keys.get().key(PURPOSE, entity))
     }
 
     /// Gives the lines of a folder the hashes of their names as positions, and sorts them.

@@ -154,6 +154,7 @@ impl From<&Plan> for RunSpec {
             keeps_first_requests: false,
             spares_set_up: false,
             shares_set_up: false,
+            start_up_seed: None,
             spares_quiet_tail: false,
             read_back: Default::default(),
             all_nodes_serve: false,

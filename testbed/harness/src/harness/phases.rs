@@ -32,6 +32,9 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
             system.start();
             return;
         }
+        if self.spec.start_up_seed.is_some() {
+            system.reseed(self.spec.world.seed);
+        }
         observe::announce(&self.recorder, self.world.now(), "The load begins");
         self.plan_load(system, nemesis);
         system.begin_load(&self.spec);

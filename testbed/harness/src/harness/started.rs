@@ -62,6 +62,11 @@ impl<M: Clone + Display + Hash + WireSize + 'static, S: System<Message = M>> Sta
         matches!(self.early_end, Ok(None))
     }
 
+    /// Ends the run without a result.
+    pub fn abandon(mut self) {
+        self.system.close();
+    }
+
     /// The system under test.
     pub fn system_mut(&mut self) -> &mut S {
         &mut self.system

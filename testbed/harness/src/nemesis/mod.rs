@@ -127,6 +127,7 @@ impl Nemesis {
 
     /// Takes the parts of a spec that its [start-up](RunSpec::without_load) has lacked.
     pub(crate) fn adopt(&mut self, spec: &RunSpec) {
+        self.keys = Keys::new(spec.seed);
         self.triggers.exposure = Exposure::of(spec);
         self.clients.targets.clone_from(&spec.client_targets);
         self.executor.adopt(spec);

@@ -7,7 +7,7 @@
 
 use std::fmt;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 
 use crate::measure::Claim;
 use crate::report::measurements::Measurements;
@@ -60,7 +60,7 @@ const WORK: &[&str] = &[
 ];
 
 /// A claim, and the share of a scenario's runs in which it holds.
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct UsualClaim {
     /// The claim.

@@ -131,6 +131,10 @@ pub struct RunSpec {
     /// Whether a set-up that only writes files runs with a fixed seed, so that all runs can share its result.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_set_up: bool,
+    /// The seed of a slow [start-up](RunSpec::has_start_up), which other runs share. The run's own seeds then count from
+    /// the start of the load. A start-up that turns out to be quick ignores this seed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub start_up_seed: Option<Seed>,
     /// Whether clients stop abandoning transactions when the quiet tail begins.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub spares_quiet_tail: bool,
@@ -232,6 +236,7 @@ impl RunSpec {
             keeps_first_requests: false,
             spares_set_up: false,
             shares_set_up: false,
+            start_up_seed: None,
             spares_quiet_tail: false,
             takes_assertions: false,
             extends_path: false,
@@ -301,6 +306,8 @@ impl RunSpec {
         let is_watched =
             |entry: &&ScheduleEntry| entry.time().is_none() || matches!(entry, ScheduleEntry::AfterStep(_));
         Self {
+            seed: self.start_up_seed.unwrap_or(self.seed),
+            world: WorldConfig { seed: self.start_up_seed.unwrap_or(self.world.seed), ..self.world.clone() },
             only: None,
             schedule: self.schedule.iter().filter(is_watched).cloned().collect(),
             client_targets: BTreeMap::new(),

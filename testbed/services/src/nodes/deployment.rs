@@ -62,7 +62,7 @@ pub(crate) struct Deployment {
     pub(super) kernels: RefCell<BTreeMap<Address, Weak<Linux>>>,
     pub(crate) settings: WorldSettings,
     /// See [`WorldSettings::hashed_folders`].
-    pub(super) folder_orders: Option<FolderOrders>,
+    pub(crate) folder_orders: Option<FolderOrders>,
     /// See [`WorldSettings::splits_loopback`].
     pub(super) loopback_seed: Option<Seed>,
     pub(super) interfaces: SharedInterfaces,
@@ -176,6 +176,7 @@ impl Deployment {
 
     /// Lets all guests draw from the seed of a branch.
     pub(crate) fn redraw(&self) {
+        self.names.orders.take();
         for linux in self.live_kernels() {
             linux.redraw();
         }

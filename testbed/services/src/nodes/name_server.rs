@@ -1,6 +1,5 @@
 //! Answers the DNS queries of one machine (RFC 1035), as Docker does (`daemon/libnetwork/resolver.go` of Moby).
 
-use std::cell::RefCell;
 use std::io;
 use std::net::IpAddr;
 use std::rc::Rc;
@@ -12,7 +11,6 @@ use program::net::{TcpListener, UdpSocket};
 use program::time::timeout;
 use program::{Node, spawn};
 use rand::seq::SliceRandom;
-use rand_chacha::ChaCha8Rng;
 use simple_dns::rdata::{PTR, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, QTYPE, RCODE, ResourceRecord, TYPE};
 
@@ -29,16 +27,16 @@ const TTL_SECONDS: u32 = 5;
 struct NameServer {
     deployment: Rc<Deployment>,
     machine: Address,
-    rng: RefCell<ChaCha8Rng>,
 }
 
 /// Serves until the caller's machine goes down.
 pub(super) async fn start(deployment: &Rc<Deployment>, machine: Address) {
-    let rng = Node::current().rng().into();
-    let server = Rc::new(NameServer { deployment: Rc::clone(deployment), machine, rng });
+    let rng = Node::current().rng();
+    let server = Rc::new(NameServer { deployment: Rc::clone(deployment), machine });
     let address = (IpAddr::V4(NAME_SERVER), PORT);
     // A client's machine may boot a second kernel, and then has its server already.
     if let (Ok(socket), Ok(listener)) = (UdpSocket::bind(address).await, TcpListener::bind(address).await) {
+        deployment.names.orders.borrow_mut().insert(machine, rng);
         drop(spawn(Rc::clone(&server).serve_datagrams(Rc::new(socket))));
         drop(spawn(server.serve_streams(listener)));
     }
@@ -147,7 +145,8 @@ impl NameServer {
                 self.deployment.note_answer(self.machine, machine);
             }
         }
-        records.shuffle(&mut *self.rng.borrow_mut());
+        let orders = &mut self.deployment.names.orders.borrow_mut();
+        records.shuffle(orders.entry(self.machine).or_insert_with(|| Node::current().rng()));
         Some(records)
     }
 }

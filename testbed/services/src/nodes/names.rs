@@ -8,6 +8,7 @@ use std::time::Duration;
 use contract::{Address, NodeId, Time};
 use harness::report::Fact;
 use process::Linux;
+use rand_chacha::ChaCha8Rng;
 use timeline::sentence;
 
 use super::expansion::Expander;
@@ -37,6 +38,8 @@ pub(crate) struct Names {
     pub(super) former: RefCell<BTreeMap<IpAddr, NodeId>>,
     /// The calls of a node's former addresses since the caller last got its present one.
     pub(super) stale_calls: RefCell<BTreeMap<(Address, NodeId), u64>>,
+    /// Each machine's draws for the order of its answers. They begin anew when the run gets another seed.
+    pub(super) orders: RefCell<BTreeMap<Address, ChaCha8Rng>>,
 }
 
 impl Names {
@@ -48,6 +51,7 @@ impl Names {
         };
         Self {
             of_machines: expander.host_names(),
+            orders: RefCell::default(),
             stopped: RefCell::new(expander.nodes().filter(is_late).map(Address::Node).collect()),
             askers: RefCell::default(),
             faults: RefCell::default(),

@@ -20,7 +20,6 @@ use super::transcript::FatalError;
 use harness::hash::mix_bytes;
 use harness::report::limit::{Exceeded, GuestResource};
 use harness::report::{Ending, Violation, lasting};
-use harness::spec::ServiceSpec;
 use harness::text::{shown, shown_up_to};
 
 /// The output of one machine in a whole run.
@@ -86,7 +85,7 @@ impl OutputLog {
                 .map(|(name, pattern)| (lasting(name), compile(pattern)))
                 .collect(),
             reached: RefCell::default(),
-            awaited: commands.services.iter().flat_map(ServiceSpec::awaited_lines).map(compile).collect(),
+            awaited: commands.probes().flat_map(|probe| &probe.output).map(compile).collect(),
             control_sequence: Regex::new(CONTROL_SEQUENCE).expect("the constant is a regular expression"),
             term: Cell::new(0),
             keeps_all,

@@ -28,6 +28,7 @@ use harness::report::{Ending, GuestReport, NodeActivity, NodeStage, RunWarning};
 use harness::spec::CommandSpec;
 use harness::spec::plan::is_of_swarm;
 use harness::text::Mask;
+use harness::watch::coverage::Coverage;
 use harness::{Harness, RunContext, RunSpec, StartedRun};
 use program::{Node, Packet};
 use programs::{ProgramCluster, States, Testbed};
@@ -42,6 +43,7 @@ type Activities = Option<Rc<RefCell<Vec<NodeActivity>>>>;
 pub(super) struct StartedServices {
     pub(super) run: StartedRun<ServiceCluster>,
     pub(super) deployment: Rc<Deployment>,
+    pub(super) coverage: Coverage,
     world: Rc<World<Packet>>,
     traffic: Option<Rc<Traffic>>,
     protocol: Option<Rc<dyn Protocol>>,
@@ -52,7 +54,7 @@ pub(super) struct StartedServices {
     has_shell: bool,
 }
 
-fn commands_of(spec: &RunSpec) -> &CommandSpec {
+pub(super) fn commands_of(spec: &RunSpec) -> &CommandSpec {
     spec.system.commands.as_deref().expect("a run of commands needs a spec with commands")
 }
 
@@ -83,8 +85,31 @@ impl StartedServices {
         tape: StallTape,
         exceeded: &mut Ask<'_>,
     ) -> Result<Self, Unfinished> {
+        Self::within(spec, own_setup, context, tape, u64::MAX, exceeded)
+    }
+
+    /// Whether the start-up of a spec has at least so many events.
+    pub(super) fn reaches(spec: &RunSpec, events: u64, exceeded: &mut Ask<'_>) -> Result<bool, Unfinished> {
+        let mut limit = None;
+        let noting = &mut || exceeded().inspect(|reached| limit = Some(*reached));
+        let started = Self::within(spec, None, RunContext::default(), StallTape::default(), events, noting)?;
+        let has_reached = started.world.stats().events >= events;
+        let now = started.world.now();
+        started.run.abandon();
+        limit.map_or(Ok(has_reached), |limit| Err(Unfinished::during(limit, now)))
+    }
+
+    /// Cancels the start-up soon after `events_max` events.
+    fn within(
+        spec: &RunSpec,
+        own_setup: Option<&dyn Fn(&mut Testbed)>,
+        context: RunContext,
+        tape: StallTape,
+        events_max: u64,
+        exceeded: &mut Ask<'_>,
+    ) -> Result<Self, Unfinished> {
         // A snapshot has only this part. So no run may start from more, or it could differ from a branch.
-        let has_snapshot_form = own_setup.is_none() && has_services(spec);
+        let has_snapshot_form = own_setup.is_none() && commands_of(spec).awaits_servers();
         let spec = &if has_snapshot_form { spec.without_load() } else { spec.clone() };
         let commands = commands_of(spec);
         let _mask = Mask::of(commands.secrets());
@@ -172,11 +197,16 @@ impl StartedServices {
             shell,
         };
 
+        let coverage = harness.coverage.clone();
+        let exceeded = &mut || {
+            (world.stats().events >= events_max).then_some(Exceeded::Cancelled).or_else(&mut *exceeded)
+        };
         let run = harness.start_up(cluster, &mut reporting(exceeded, &activities, &deployment));
         let names_messages = names_messages.get();
         Ok(Self {
             run,
             deployment,
+            coverage,
             world,
             traffic,
             protocol,
@@ -228,11 +258,6 @@ impl StartedServices {
         let new_loop = if self.has_shell { None } else { deployment.new_loop.take() };
         Ok(Attempt { result, new_loop, tape: self.tape })
     }
-}
-
-/// Whether a spec has a start-up that is worth a snapshot.
-pub(super) fn has_services(spec: &RunSpec) -> bool {
-    spec.system.commands.as_ref().is_some_and(|commands| !commands.services.is_empty())
 }
 
 fn has_missed_stalls(spec: &RunSpec, guests: &GuestReport) -> bool {

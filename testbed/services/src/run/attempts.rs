@@ -75,11 +75,16 @@ impl AttemptSeries<'_, '_> {
         context: RunContext,
         tape: StallTape,
     ) -> Result<Attempt, Unfinished> {
-        let started = match self.started.take() {
-            Some(started) => started,
-            None => StartedServices::new(spec, self.own_setup, context, tape, self.exceeded)?,
+        let Some(started) = self.started.take() else {
+            let started = StartedServices::new(spec, self.own_setup, context, tape, self.exceeded)?;
+            return started.finish(spec, self.exceeded);
         };
-        started.finish(spec, self.exceeded)
+        // The parts of the snapshot hold another handle than the caller.
+        let of_snapshot = started.coverage.clone();
+        of_snapshot.swap(&context.coverage);
+        let attempt = started.finish(spec, self.exceeded);
+        of_snapshot.swap(&context.coverage);
+        attempt
     }
 
     /// Whether a run that has not passed goes differently with the same stalls, but without breakpoints in its code.

@@ -48,6 +48,9 @@ impl ServiceCluster {
     /// Takes the parts of a spec that its [start-up](RunSpec::without_load) has lacked.
     pub(super) fn adopt(&mut self, spec: &Rc<RunSpec>) {
         self.evidence.basis.spec = Rc::clone(spec);
+        if let Some(orders) = &self.deployment.folder_orders {
+            orders.redraw(spec.world.seed);
+        }
         if let Some(suite) = &self.suite {
             suite.plan_load(spec);
         }

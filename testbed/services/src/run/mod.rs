@@ -7,6 +7,7 @@ mod cluster;
 mod evidence;
 mod host;
 mod reconnections;
+mod sharing;
 mod snapshots;
 
 pub use process::guest_cpu_time;
@@ -31,7 +32,8 @@ use programs::Testbed;
 /// # Panics
 /// If the spec has no commands, or they would not pass [`check`](crate::check).
 pub fn run(spec: &RunSpec, context: RunContext, exceeded: &mut Ask<'_>) -> Result<RunResult, Unfinished> {
-    AttemptSeries { own_setup: None, started: None, exceeded }.run(spec, context)
+    let spec = sharing::settled(spec, exceeded)?;
+    AttemptSeries { own_setup: None, started: None, exceeded }.run(&spec, context)
 }
 
 /// Like [`run`], for a setup that has named a [command](Testbed::command). The setup has the clients and the properties.
@@ -46,5 +48,6 @@ pub fn run_with_setup(
 ) -> Result<RunResult, Unfinished> {
     let mut spec = spec.clone();
     spec.system.commands = Some(Box::new(command));
+    spec.start_up_seed = None;
     AttemptSeries { own_setup: Some(setup), started: None, exceeded }.run(&spec, context)
 }

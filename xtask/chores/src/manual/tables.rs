@@ -25,10 +25,11 @@ fn table_line(key: &str, default: &Value, about: &str) -> String {
 }
 
 /// Faults have a page of their own. The other tables repeat the keys of another section.
-const WITHOUT_SECTION: [&str; 11] = [
+const WITHOUT_SECTION: [&str; 12] = [
     "fault",
     "row.expect",
     "cluster.node.NAME",
+    "cluster.ready",
     "service.NAME.replica.NAME",
     "service.NAME.healthy",
     "test.volumes",

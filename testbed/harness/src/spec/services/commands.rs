@@ -9,7 +9,7 @@ use std::time::Duration;
 use bundle::Host;
 use serde::{Deserialize, Serialize};
 
-use super::{ClientProtocol, OperatorSpec, ServiceSpec, ShelfSpec, TestSpec, VariableSpec};
+use super::{ClientProtocol, OperatorSpec, Probe, ServiceSpec, ShelfSpec, TestSpec, VariableSpec};
 
 /// Unmodified programs as the system under test.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,6 +29,9 @@ pub struct CommandSpec {
     pub usual: NodeCommands,
     /// The commands of single nodes, by their numbers.
     pub of_nodes: BTreeMap<u16, NodeCommands>,
+    /// If given, the load waits until each of those nodes passes this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ready: Option<Probe>,
     /// The clients.
     pub client: ClientSpec,
     /// The meaning of the nodes' output.
@@ -71,6 +74,16 @@ impl CommandSpec {
         [&self.usual].into_iter().chain(self.of_nodes.values()).chain(replicas)
     }
 
+    /// Whether the load waits for servers to become ready.
+    pub fn awaits_servers(&self) -> bool {
+        !self.services.is_empty() || self.ready.is_some()
+    }
+
+    /// The probes of the services, or that of the cluster.
+    pub fn probes(&self) -> impl Iterator<Item = &Probe> {
+        self.services.iter().flat_map(|service| [&service.ready, &service.healthy]).chain(&self.ready)
+    }
+
     /// Whether the test runs commands that the services hold.
     pub fn has_templates(&self) -> bool {
         self.services.iter().any(|service| service.has_templates)
@@ -86,6 +99,7 @@ impl CommandSpec {
         self.all_nodes()
             .flat_map(NodeCommands::commands)
             .chain(self.services.iter().flat_map(ServiceSpec::steps))
+            .chain(self.ready.iter().flat_map(|probe| &probe.command))
             .chain(self.test.iter().flat_map(TestSpec::commands))
             .chain(self.operators.values().map(|operator| &operator.command))
             .chain(&self.client.command)

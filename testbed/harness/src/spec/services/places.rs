@@ -73,7 +73,7 @@ impl Layout for CommandSpec {
     }
 
     fn has_start_up(&self) -> bool {
-        !self.services.is_empty() || self.test.is_some()
+        self.awaits_servers() || self.test.is_some()
     }
 
     fn wire_protocol(&self) -> Option<ClientProtocol> {

@@ -57,7 +57,7 @@ pub enum Nearness {
 }
 
 /// What a search wants from a run.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Interest {
     /// Only visits in this time count.
     pub within: Range<Time>,
@@ -109,6 +109,14 @@ impl Coverage {
     /// Whether visits are collected.
     pub fn is_on(&self) -> bool {
         self.0.is_some()
+    }
+
+    /// Exchanges all that two handles have collected, and what they are to collect. Both must be on, or both off.
+    pub fn swap(&self, other: &Self) {
+        assert_eq!(self.is_on(), other.is_on(), "a run cannot turn its coverage on or off");
+        if let Some((own, other)) = self.0.as_ref().zip(other.0.as_ref()) {
+            own.swap(other);
+        }
     }
 
     /// Takes the visits, in the order of their states.

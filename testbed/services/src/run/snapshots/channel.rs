@@ -40,6 +40,12 @@ impl WholeSpec {
     }
 }
 
+#[derive(Serialize, Deserialize)]
+pub(super) struct TemplateRequest {
+    pub(super) spec: WholeSpec,
+    pub(super) has_coverage: bool,
+}
+
 /// A template's only message.
 #[derive(Serialize, Deserialize)]
 pub(super) enum TemplateState {

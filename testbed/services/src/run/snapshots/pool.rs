@@ -15,9 +15,9 @@ use process::template::send_stream;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use super::channel::{BranchAnswer, BranchRequest, Channel, TemplateState, WholeSpec};
+use super::channel::{BranchAnswer, BranchRequest, Channel, TemplateRequest, TemplateState, WholeSpec};
 use super::server::SERVER;
-use crate::run::assembly::has_services;
+use crate::run::sharing::settled;
 
 /// The limits of the kept templates together. The least recently used one goes first.
 const TEMPLATES_MAX: usize = 8;
@@ -41,8 +41,15 @@ struct PoolState {
     is_closed: bool,
 }
 
+/// All that decides the state of a template.
+#[derive(PartialEq)]
+struct StartUp {
+    spec: RunSpec,
+    has_coverage: bool,
+}
+
 struct TemplateSlot {
-    start_up: RunSpec,
+    start_up: StartUp,
     /// It holds `None` if this start-up has no snapshot.
     template: OnceLock<Option<FrozenTemplate>>,
 }
@@ -62,21 +69,31 @@ impl Snapshots {
     /// Whether the run of a spec would try to use a snapshot.
     pub fn fit(&self, spec: &RunSpec) -> bool {
         // Only this process has the files of a bundle.
-        let is_live = spec.system.commands.as_ref().is_some_and(|commands| commands.host.is_live());
-        is_live && has_services(spec) && !self.state().is_closed
+        let commands = spec.system.commands.as_ref().filter(|commands| commands.host.is_live());
+        commands.is_some_and(|commands| commands.awaits_servers()) && !self.state().is_closed
+    }
+
+    /// Whether other seeds would use that snapshot too.
+    pub fn serve_many(&self, spec: &RunSpec, exceeded: &mut Ask<'_>) -> bool {
+        self.fit(spec) && settled(spec, exceeded).is_ok_and(|spec| spec.start_up_seed.is_some())
     }
 
     /// Carries out a run in a branch, and returns the facts of its reading. After `None`, the caller must make the run.
+    ///
+    /// `has_coverage` says whether the reading collects [coverage](harness::RunContext::coverage). It may attach no other
+    /// observer.
     pub fn run<T: DeserializeOwned>(
         &self,
         spec: &RunSpec,
         reading: Value,
+        has_coverage: bool,
         exceeded: &mut Ask<'_>,
     ) -> Option<T> {
         if !self.fit(spec) {
             return None;
         }
-        let slot = self.slot(spec.without_load());
+        let spec = &*settled(spec, exceeded).ok()?;
+        let slot = self.slot(StartUp { spec: spec.without_load(), has_coverage });
         let template = slot.template.get_or_init(|| self.freeze(&slot.start_up, exceeded)).as_ref()?;
         self.state().trim();
         let request = BranchRequest { spec: WholeSpec::of(spec), reading };
@@ -127,7 +144,7 @@ impl Snapshots {
         self.has_told.call_once(|| (self.on_fallback)(reason));
     }
 
-    fn slot(&self, start_up: RunSpec) -> Arc<TemplateSlot> {
+    fn slot(&self, start_up: StartUp) -> Arc<TemplateSlot> {
         let templates = &mut self.state().templates;
         let index = templates.iter().position(|slot| slot.start_up == start_up);
         let known = index.and_then(|index| templates.remove(index));
@@ -136,10 +153,11 @@ impl Snapshots {
         slot
     }
 
-    fn freeze(&self, start_up: &RunSpec, exceeded: &mut Ask<'_>) -> Option<FrozenTemplate> {
+    fn freeze(&self, start_up: &StartUp, exceeded: &mut Ask<'_>) -> Option<FrozenTemplate> {
         let channel = self.state().open_template();
         let answer = channel.and_then(|mut channel| {
-            channel.send(&WholeSpec::of(start_up))?;
+            let spec = WholeSpec::of(&start_up.spec);
+            channel.send(&TemplateRequest { spec, has_coverage: start_up.has_coverage })?;
             Ok((await_answer(&mut channel, exceeded)?, channel))
         });
         match answer {

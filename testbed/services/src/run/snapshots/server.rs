@@ -4,16 +4,18 @@ use std::io;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 
-use harness::report::limit::Unfinished;
+use contract::Time;
 use harness::text::Mask;
-use harness::{RunContext, RunResult, RunSpec};
+use harness::watch::coverage::{Coverage, Interest};
+use harness::{RunContext, RunSpec};
 use process::template::{
     ForkSide, Template, TemplateError, await_children, fork_process, reap_children, receive_stream,
 };
 use serde_json::Value;
 use sim::code::StallTape;
 
-use super::channel::{BranchAnswer, BranchRequest, Channel, TemplateState, WholeSpec};
+use super::channel::{BranchAnswer, BranchRequest, Channel, TemplateRequest, TemplateState};
+use crate::PendingRun;
 use crate::nodes::rehearsal_cache;
 use crate::run::assembly::StartedServices;
 use crate::run::attempts::AttemptSeries;
@@ -21,8 +23,8 @@ use crate::run::attempts::AttemptSeries;
 /// The environment variable that makes a process the server. Its standard input is then its channel.
 pub(super) const SERVER: &str = "SEEDBED_SNAPSHOT_SERVER";
 
-/// Takes a reading, a spec and its run, and returns the facts.
-type RunReader = fn(Value, &RunSpec, Result<RunResult, Unfinished>) -> serde_json::Result<Value>;
+/// Takes a reading, a spec and the function that carries out its run. Returns the facts.
+type RunReader = fn(Value, &RunSpec, PendingRun<'_>) -> serde_json::Result<Value>;
 
 /// Whether [`Snapshots`](super::Snapshots) have started this process. It must then call [`serve_snapshots`] before it
 /// starts any thread, and exit.
@@ -39,11 +41,11 @@ pub fn serve_snapshots(read: RunReader) -> io::Result<()> {
     while let Some(stream) = receive_stream(&requests) {
         reap_children();
         let mut channel = Channel::new(stream);
-        let Ok(Some(spec)) = channel.receive::<WholeSpec>() else { continue };
+        let Ok(Some(TemplateRequest { spec, has_coverage })) = channel.receive() else { continue };
         let spec = spec.into_spec();
         rehearse(&spec, &mut channel);
         if fork_process()? == ForkSide::Child {
-            return serve_template(&spec, channel, read);
+            return serve_template(&spec, has_coverage, channel, read);
         }
     }
     await_children();
@@ -57,9 +59,18 @@ fn rehearse(spec: &RunSpec, channel: &mut Channel) {
     let _ = rehearsal_cache::of_run(spec, None, &mut process::once_a_tick(|| channel.limit()));
 }
 
-fn serve_template(spec: &RunSpec, mut channel: Channel, read: RunReader) -> io::Result<()> {
-    let tape = StallTape::default();
-    let started = StartedServices::new(spec, None, RunContext::default(), tape, &mut || channel.limit());
+fn serve_template(
+    spec: &RunSpec,
+    has_coverage: bool,
+    mut channel: Channel,
+    read: RunReader,
+) -> io::Result<()> {
+    let mut context = RunContext::default();
+    if has_coverage {
+        // Nothing is collected before the load, and each branch brings its own interest.
+        context.coverage = Coverage::new(Interest { within: Time::ZERO..Time::ZERO, enough: Time::FAR });
+    }
+    let started = StartedServices::new(spec, None, context, StallTape::default(), &mut || channel.limit());
     let Some(started) = started.ok().filter(|started| started.run.is_ready()) else {
         return channel.send(&TemplateState::Ended);
     };
@@ -100,8 +111,10 @@ fn freeze(spec: &RunSpec, started: &StartedServices) -> Result<Template, Templat
 fn serve_branch(started: StartedServices, mut channel: Channel, read: RunReader) -> io::Result<()> {
     let BranchRequest { spec, reading } = channel.receive()?.ok_or(io::ErrorKind::TimedOut)?;
     let spec = spec.into_spec();
-    let exceeded = &mut || channel.limit();
-    let run =
-        AttemptSeries { own_setup: None, started: Some(started), exceeded }.run(&spec, RunContext::default());
-    channel.send(&BranchAnswer::Facts(read(reading, &spec, run)?))
+    let run = |context| {
+        AttemptSeries { own_setup: None, started: Some(started), exceeded: &mut || channel.limit() }
+            .run(&spec, context)
+    };
+    let facts = read(reading, &spec, Box::new(run))?;
+    channel.send(&BranchAnswer::Facts(facts))
 }

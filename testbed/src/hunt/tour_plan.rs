@@ -1,0 +1,53 @@
+//! The inputs of a [`Tour`] as plain data, so that the branch of a snapshot can make the same tour.
+
+use contract::{NodeId, Time};
+use rand::SeedableRng;
+use rand_chacha::ChaCha8Rng;
+use run::RunSpec;
+use serde::{Deserialize, Serialize};
+
+use super::blow::BlowPlanner;
+use super::itinerary::Itinerary;
+use super::tour::Tour;
+use crate::scenario::fault::SwarmSpec;
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct TourPlan {
+    pub(super) swarm: SwarmSpec,
+    /// The run of its seed, with the swarm's faults.
+    pub(super) spec: RunSpec,
+    pub(super) stateless: Vec<NodeId>,
+    pub(super) itinerary: Itinerary,
+    /// No fault begins before this time.
+    pub(super) from: Time,
+    pub(super) draws: StreamPosition,
+}
+
+impl TourPlan {
+    pub(super) fn tour(&self) -> Tour {
+        let planner = BlowPlanner::new(&self.swarm, self.spec.clone(), self.stateless.clone());
+        Tour::new(planner, self.itinerary.clone(), self.from, self.draws.stream())
+    }
+}
+
+/// The state of a random stream.
+#[derive(Clone, Serialize, Deserialize)]
+pub(super) struct StreamPosition {
+    key: [u8; 32],
+    stream: u64,
+    word: u64,
+}
+
+impl StreamPosition {
+    pub(super) fn of(rng: &ChaCha8Rng) -> Self {
+        let word = rng.get_word_pos().try_into().expect("a trial makes only a few draws before its tour");
+        Self { key: rng.get_seed(), stream: rng.get_stream(), word }
+    }
+
+    fn stream(&self) -> ChaCha8Rng {
+        let mut rng = ChaCha8Rng::from_seed(self.key);
+        rng.set_stream(self.stream);
+        rng.set_word_pos(self.word.into());
+        rng
+    }
+}
