@@ -37,6 +37,9 @@ pub(crate) enum Suite {
     /// The time from a sweep of real programs to a shrunk failure, beside another commit's.
     #[cfg(target_os = "linux")]
     Failures,
+    /// The time of sweeps and hunts of servers with a slow start-up, beside another commit's. This takes half an hour.
+    #[cfg(target_os = "linux")]
+    Searches,
     /// The time and the memory for ten times the work. This needs etcd, Redis and MariaDB.
     Growth,
     /// The cost of an event on 5 and on 101 nodes, for each replicated protocol.

@@ -89,7 +89,7 @@ enum Chore {
         #[arg(long, default_value_t = 7)]
         runs: usize,
         /// Build another commit too, and compare the whole program with it in one run. `bugs` and `build` default to
-        /// version 0.2.0, and `failures` to `HEAD`. But for `build`, the path of a built `seedbed` will do.
+        /// version 0.2.0, the others to `HEAD`. But for `build`, the path of a built `seedbed` will do.
         #[arg(long, value_name = "REV")]
         against: Option<String>,
         /// How many rows the storage engines have.
@@ -101,7 +101,7 @@ enum Chore {
         /// With `failures`: the CPU time of both programs together.
         #[arg(long, default_value_t = 45)]
         minutes: u64,
-        /// With `bugs`, `failures`, or `world` against a commit: only rows with this in their names.
+        /// With `bugs`, `failures`, `searches`, or `world` against a commit: only rows with this in their names.
         #[arg(long, value_name = "TEXT")]
         only: Vec<String>,
     },
@@ -198,9 +198,13 @@ fn main() -> ExitCode {
                 bench::Suite::Failures => {
                     against::failures::run(root, against.as_deref().unwrap_or("HEAD"), minutes, &only)
                 }
-                _ if against.is_some() => {
-                    Err(std::io::Error::other("`--against` goes with `world`, `bugs`, `failures` or `build`"))
+                #[cfg(target_os = "linux")]
+                bench::Suite::Searches => {
+                    against::searches::run(root, against.as_deref().unwrap_or("HEAD"), &only)
                 }
+                _ if against.is_some() => Err(std::io::Error::other(
+                    "`--against` goes with `world`, `bugs`, `failures`, `searches` or `build`",
+                )),
                 bench::Suite::World => {
                     bench::run(runs);
                     Ok(())

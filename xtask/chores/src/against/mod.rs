@@ -7,6 +7,8 @@ pub(crate) mod build;
 pub(crate) mod failures;
 pub(crate) mod growth;
 pub(crate) mod runs;
+#[cfg(target_os = "linux")]
+pub(crate) mod searches;
 
 use std::process::{Command, Stdio};
 use std::{io, thread};
