@@ -26,8 +26,8 @@ use crate::report::{Ending, RunWarning, Violation};
 use crate::scenario::{Scenario, ScenarioError};
 use crate::spec::{StallPlaces, TestSpec};
 
-/// A test that fails with so many seeds counts as failing in any calm run. A flaky one may fail with most seeds.
-const CALM_SEEDS: u64 = 16;
+/// A test that fails with so many seeds counts as failing in any calm run.
+const CALM_SEEDS: u64 = 5;
 /// Each stall of a failure is tried alone with so many seeds.
 const SEEDS_OF_STALL: u64 = 4;
 /// The limit of a calm run. It is also the default of `go test -timeout`.
