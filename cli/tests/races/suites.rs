@@ -162,6 +162,28 @@ fn tests_of_pytest_run_beside_the_services_of_a_scenario() {
     has(&suite.err, &["test_a.py:6: in test_newest"]);
 }
 
+const TWO_WRITES: &str = "import socket, threading, time
+listener = socket.create_server(('127.0.0.1', 0))
+reader = socket.create_connection(listener.getsockname())
+writer, _ = listener.accept()
+
+def write():
+    time.sleep(1)
+    writer.send(b'a')
+    writer.send(b'b')
+
+threading.Thread(target=write).start()
+assert reader.recv(9) == b'ab'
+";
+
+#[test]
+fn blocked_reader_gets_two_quick_writes_together_in_a_calm_run() {
+    let Some(dir) = dir("suite-two-writes", &["/usr/bin/python3"]) else { return };
+    dir.write("two.py", TWO_WRITES);
+    let suite = dir.line("test --seed 0 --runs 40 --json -- /usr/bin/python3 -S two.py").exits(1);
+    assert_eq!(suite.json()["tests"][0]["verdict"], "depends-on-timing");
+}
+
 #[test]
 fn other_command_runs_whole_in_its_folder() {
     let Some(dir) = dir("suite-whole", &[]) else { return };

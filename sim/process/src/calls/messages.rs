@@ -247,6 +247,12 @@ impl Call<'_> {
             result => result,
         };
         let mut received = self.blocking(patience, first).await?;
+        // A woken thread also takes the bytes that came during its wake-up (`tcp_recvmsg_locked` in `net/ipv4/tcp.c`).
+        let has_room = class.is_tcp() && !peeks && (1..room).contains(&received.bytes.len());
+        if has_room && socket.unread() > 0 && socket.readiness() & libc::POLLERR == 0 {
+            let more = socket.receive(room - received.bytes.len(), false).unwrap_or_default();
+            received.bytes.extend(more.bytes);
+        }
         while wants_all && !peeks && received.rights.is_empty() && (1..room).contains(&received.bytes.len()) {
             // An error stays for the next call, because this one has bytes to return.
             let next = || match socket.unread() {
