@@ -181,7 +181,7 @@ fn blocked_reader_gets_two_quick_writes_together_in_a_calm_run() {
     let Some(dir) = dir("suite-two-writes", &["/usr/bin/python3"]) else { return };
     dir.write("two.py", TWO_WRITES);
     let suite = dir.line("test --seed 0 --runs 40 --json -- /usr/bin/python3 -S two.py").exits(1);
-    assert_eq!(suite.json()["tests"][0]["verdict"], "depends-on-timing");
+    assert_eq!(verdicts(&suite.json()), ["/usr/bin/python3 -S two.py depends-on-timing split-write"]);
 }
 
 #[test]
