@@ -46,6 +46,8 @@ fn seeds_share_the_draws_of_a_slow_start_up_but_not_those_of_the_load() {
     assert_ne!(order, second_order);
     assert_ne!(ids::<3>(&dir, "--seed 8")[0], start);
     assert_ne!(ids::<3>(&dir, "--seed 2 --set cluster.share-setup=false")[0], start);
+    let conditional = "--set fault=[{kind='pause',when='node-stopped',for='1ms'}]";
+    assert_ne!(ids::<3>(&dir, &format!("--seed 2 {conditional}"))[0], start);
 }
 
 #[test]

@@ -241,8 +241,6 @@ impl Scenario {
         spec.quiet_from = quiet_from;
         let stretch = time.as_nanos().div_ceil(usual_time.as_nanos()) as u64;
         spec.events = choices.make("budget.events", &file.budget.events.value).saturating_mul(stretch);
-        // A long run spends little of its time on the start-up.
-        spec.start_up_seed = self.start_up_seed(seed).filter(|_| stretch == 1);
         let versions = registry::versions(&spec.system);
         let mut upgrades = self.faults.iter().filter(|fault| fault.action.kind == Kind::Upgrade);
         if let (1, Some(fault)) = (versions, upgrades.next()) {
@@ -265,6 +263,10 @@ impl Scenario {
         // Listing files costs flushes, so a swarm does it only in the seeds that may lose one.
         spec.engine.lists_files = self.lists_fault(Kind::LostFile)
             || spec.faults().any(|fault| fault.action.kind == Kind::LostFile);
+        // A long run spends little of its time on the start-up. A fault with a condition is part of the start-up, so
+        // hardly another seed could use that snapshot.
+        let is_worth_sharing = |_: &Seed| stretch == 1 && spec.without_load().schedule.is_empty();
+        spec.start_up_seed = self.start_up_seed(seed).filter(is_worth_sharing);
         Ok(spec)
     }
 
