@@ -29,6 +29,8 @@ use crate::{bugs, scan, waves};
 const BACKGROUND_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most keys of an async or one-phase commit. The primary's lock lists them all.
 const ASYNC_KEYS_MAX: usize = 256;
+/// How much longer the locks of a slow transaction may live. It bounds the wait for a client that has died.
+const TTL_FACTOR_MAX: u32 = 10;
 /// How many spans are validated at once.
 const WAVE_SPANS_MAX: usize = 64;
 
@@ -136,8 +138,15 @@ impl Transaction {
         }
     }
 
+    /// The life of a new lock, in microseconds.
+    ///
+    /// It grows with the age of a slow transaction. Otherwise the clients of an overloaded store would keep rolling each
+    /// other back.
     pub(crate) fn ttl(&self) -> u64 {
-        u64::try_from(self.database.options.lock_ttl.as_micros()).unwrap_or(u64::MAX)
+        let least = self.database.options.lock_ttl;
+        let age = self.database.now().since(self.began);
+        let ttl = age.clamp(least, least.saturating_mul(TTL_FACTOR_MAX));
+        u64::try_from(ttl.as_micros()).unwrap_or(u64::MAX)
     }
 
     fn prewrite_of(&self, mode: CommitMode, primary: &Bytes) -> Prewrite {

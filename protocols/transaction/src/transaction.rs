@@ -30,6 +30,7 @@ pub struct Transaction {
     pub(crate) start: Timestamp,
     /// The read timestamp. For a pessimistic transaction, this is when it had locked all keys.
     pub(crate) snapshot: Timestamp,
+    pub(crate) began: Time,
     pub(crate) until: Time,
     /// The values read so far, for repeated reads.
     pub(crate) reads: BTreeMap<Bytes, Option<Bytes>>,
@@ -61,11 +62,13 @@ impl Database {
     ) -> BoxedFuture<'a, Result<Transaction, Error>> {
         boxed(|| async move {
             keys.iter().try_for_each(check_key)?;
+            let began = self.now();
             let start = self.timestamp(until).await?;
             let mut transaction = Transaction {
                 database: self.clone(),
                 start,
                 snapshot: start,
+                began,
                 until,
                 reads: BTreeMap::new(),
                 read_ahead: ReadAhead::default(),
