@@ -358,3 +358,15 @@ fn lagging_nodes_return_in_turn() {
         assert_eq!(laggards(&pair[1]), (start + Duration::from_millis(100), vec![both[0]]));
     }
 }
+
+#[test]
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+fn long_runs_and_faults_with_conditions_keep_the_shared_start_up() {
+    let text = "name = 's'\nservice.a.command = 'sleep 99'\nswarm.kinds = ['pause']";
+    let conditional = format!("{text}\nfault = [{{ kind = 'pause', when = 'node-stopped', for = '1ms' }}]");
+    let usual = spec_of(text, 1, None);
+    let long = spec_of(text, 7, None);
+    assert!(long.events > usual.events, "seed 7 should have a long run");
+    assert_eq!(long.without_load(), usual.without_load());
+    assert_eq!(spec_of(&conditional, 1, None).without_load(), usual.without_load());
+}

@@ -46,8 +46,19 @@ fn seeds_share_the_draws_of_a_slow_start_up_but_not_those_of_the_load() {
     assert_ne!(order, second_order);
     assert_ne!(ids::<3>(&dir, "--seed 8")[0], start);
     assert_ne!(ids::<3>(&dir, "--seed 2 --set cluster.share-setup=false")[0], start);
-    let conditional = "--set fault=[{kind='pause',when='node-stopped',for='1ms'}]";
-    assert_ne!(ids::<3>(&dir, &format!("--seed 2 {conditional}"))[0], start);
+}
+
+#[test]
+fn fault_with_a_condition_fires_after_a_shared_start_up() {
+    let more = "budget.time = '2s'\ncluster.output.leader = 'leads'
+        fault = [{ kind = 'kill', when = 'leader-elected', restart-after = '1ms' }]";
+    let Some(dir) = scenario("condition", SERVICE, more) else { return };
+    let start = format!("[ -e started ] && echo BROKEN; touch started; {SLOW}; {DRAW}");
+    dir.write("a.sh", format!("{start}; echo ready; sleep 0.5; echo leads; sleep 99"));
+    assert_eq!(ids::<1>(&dir, "--seed 1"), ids(&dir, "--seed 2"));
+    let (sweep, errors) = search(&dir, "sweep s.toml --seeds 1..3");
+    assert!(!errors.contains(FALLBACK), "{errors}");
+    has(&sweep.to_string(), &["BROKEN"]);
 }
 
 #[test]

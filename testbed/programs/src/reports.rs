@@ -64,6 +64,7 @@ impl ReportInbox {
 
     pub(super) fn begin_load(&self, spec: &RunSpec) {
         self.states.set_times(spec);
+        self.watch.begin_load(spec);
     }
 
     pub(super) fn close(&self, shared: &Shared) {

@@ -263,10 +263,7 @@ impl Scenario {
         // Listing files costs flushes, so a swarm does it only in the seeds that may lose one.
         spec.engine.lists_files = self.lists_fault(Kind::LostFile)
             || spec.faults().any(|fault| fault.action.kind == Kind::LostFile);
-        // A long run spends little of its time on the start-up. A fault with a condition is part of the start-up, so
-        // hardly another seed could use that snapshot.
-        let is_worth_sharing = |_: &Seed| stretch == 1 && spec.without_load().schedule.is_empty();
-        spec.start_up_seed = self.start_up_seed(seed).filter(is_worth_sharing);
+        spec.start_up_seed = self.start_up_seed(seed);
         Ok(spec)
     }
 

@@ -98,6 +98,7 @@ impl Triggers {
     pub(super) fn begin(&mut self, spec: &RunSpec, calendar: &dyn Calendar) {
         assert!(self.schedule.is_empty(), "the load of a run begins only once");
         self.load_start = spec.load_start;
+        self.conditions = spec.conditions();
         self.schedule.clone_from(&spec.schedule);
         // A `chance` fires at a point in the code under test, without the nemesis.
         self.schedule.retain(|entry| entry.fault().is_none_or(|fault| fault.action.kind != Kind::Chance));

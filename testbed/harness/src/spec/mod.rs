@@ -53,6 +53,9 @@ use self::system::Layout;
 pub use self::system::SystemSpec;
 use crate::measure::Expectation;
 
+/// The most events of a shared start-up. It is the default of `budget.events`.
+const SHARED_START_UP_EVENTS: u64 = 5_000_000;
+
 /// The usual warm-up is a quarter of the run, but at most this long.
 const WARM_UP_MAX: Duration = Duration::from_secs(1);
 
@@ -131,8 +134,10 @@ pub struct RunSpec {
     /// Whether a set-up that only writes files runs with a fixed seed, so that all runs can share its result.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub shares_set_up: bool,
-    /// The seed of a slow [start-up](RunSpec::has_start_up), which other runs share. The run's own seeds then count from
-    /// the start of the load. A start-up that turns out to be quick ignores this seed.
+    /// The seed of a slow [start-up](RunSpec::has_start_up), which other runs share. The run's own seeds and its
+    /// [conditions](RunSpec::conditions) then count from the start of the load.
+    ///
+    /// A start-up that turns out to be quick ignores this seed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_up_seed: Option<Seed>,
     /// Whether clients stop abandoning transactions when the quiet tail begins.
@@ -302,10 +307,14 @@ impl RunSpec {
     /// The spec without the parts that only its load reads. Runs with equal results have the same start-up.
     #[must_use]
     pub fn without_load(&self) -> Self {
-        // The watches of a run count its states and steps from the start.
-        let is_watched =
-            |entry: &&ScheduleEntry| entry.time().is_none() || matches!(entry, ScheduleEntry::AfterStep(_));
+        let is_shared = self.start_up_seed.is_some();
+        // The watches of a run count its steps from the start, and so its conditions after a start-up of its own.
+        let is_watched = |entry: &&ScheduleEntry| {
+            matches!(entry, ScheduleEntry::AfterStep(_)) || entry.time().is_none() && !is_shared
+        };
         Self {
+            // A long run has a larger budget, which must not give it another start-up.
+            events: if is_shared { self.events.min(SHARED_START_UP_EVENTS) } else { self.events },
             seed: self.start_up_seed.unwrap_or(self.seed),
             world: WorldConfig { seed: self.start_up_seed.unwrap_or(self.world.seed), ..self.world.clone() },
             only: None,

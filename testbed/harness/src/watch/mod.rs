@@ -68,7 +68,7 @@ struct GroupMonitoringState<R: Replica> {
     leaderless_since: Option<Time>,
     /// Each node's applied index, and the index below which its journal is purged.
     logs: Vec<(Index, Index)>,
-    /// Each node's latest view. It is kept only if a condition is awaited.
+    /// Each node's latest view.
     views: Vec<View>,
     /// Per node.
     loss_detectors: Vec<LostWriteDetector<R>>,
@@ -90,7 +90,7 @@ pub struct Watch<R: Replica> {
     log: LogShape,
     state: RefCell<GroupMonitoringState<R>>,
     /// The conditions that faults wait for.
-    awaited: Vec<Predicate>,
+    awaited: RefCell<Vec<Predicate>>,
     records: Rc<RefCell<Records>>,
     world: RefCell<Option<Surroundings>>,
     recorder: Option<Recorder>,
@@ -151,7 +151,7 @@ impl<R: Replica> Watch<R> {
             group,
             log,
             state: RefCell::new(state),
-            awaited,
+            awaited: RefCell::new(awaited),
             records,
             world: RefCell::new(Some(world)),
             recorder: None,
@@ -183,6 +183,11 @@ impl<R: Replica> Watch<R> {
     pub fn audit_leases(&self, suspicion: Duration) {
         let nodes = self.state.borrow().views.len();
         self.audit.iter().for_each(|audit| audit.borrow_mut().judge_leases(suspicion, nodes));
+    }
+
+    /// Awaits the conditions of a load that begins now. A [shared start-up](RunSpec::start_up_seed) has had none.
+    pub fn begin_load(&self, spec: &RunSpec) {
+        self.awaited.replace(spec.conditions());
     }
 
     /// Passes each of the group's steps to a listener, until the watch is closed.
@@ -417,7 +422,7 @@ impl<R: Replica> Watch<R> {
 
     /// Raises an alert for each awaited condition that a change of view reached.
     fn reach(&self, node: NodeId, before: &View, after: &View, events: &[Event]) {
-        for (index, condition) in self.awaited.iter().enumerate() {
+        for (index, condition) in self.awaited.borrow().iter().enumerate() {
             if condition.is_reached(node, before, after, events) {
                 self.raise(Alert::Reached(index, node));
             }
@@ -431,8 +436,8 @@ impl<R: Replica> Watch<R> {
         event: Event,
     ) -> impl Iterator<Item = usize> + use<'_, R> {
         let view = self.state.borrow().views[node.slot()];
-        (0..self.awaited.len())
-            .filter(move |index| self.awaited[*index].is_reached(node, &view, &view, &[event]))
+        let count = self.awaited.borrow().len();
+        (0..count).filter(move |index| self.awaited.borrow()[*index].is_reached(node, &view, &view, &[event]))
     }
 
     /// Updates the leadership counters.

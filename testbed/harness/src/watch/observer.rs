@@ -93,10 +93,10 @@ impl<R: Replica> Observer<R> for Watch<R> {
         if elected || before.role == Role::Leader && after.role != Role::Leader {
             self.count_leadership(node, after, elected);
         }
-        if self.awaited.is_empty() {
+        self.state.borrow_mut().views[node.slot()] = *after;
+        if self.awaited.borrow().is_empty() {
             return;
         }
-        self.state.borrow_mut().views[node.slot()] = *after;
         let mut events = SmallVec::<[Event; 8]>::new();
         if elected {
             events.push(Event::LeaderElected);

@@ -36,8 +36,6 @@ fn is_slow(spec: &RunSpec, exceeded: &mut Ask<'_>) -> Result<bool, Unfinished> {
     let mut start_up = spec.without_load();
     // A replay has the loops that its run has found, and must come to the same decision.
     start_up.busy_loops.clear();
-    // No fault fires before the load, so the runs of a hunt can share one trial.
-    start_up.schedule.clear();
     // A bundle must record the files that this trial reads, and may have other files than this machine.
     if !commands_of(spec).host.is_live() {
         return StartedServices::reaches(&start_up, SLOW_EVENTS, exceeded);
