@@ -7,13 +7,13 @@
 use std::time::Duration;
 
 use contract::{Seed, Time};
-use run::{RunContext, RunSpec};
+use run::RunSpec;
 use serde::Serialize;
 use sim::rng::{Keys, Purpose};
 use timeline::Keep;
 use view::story::{self, Step};
 
-use crate::batch::{RunLimits, Runner, Workers};
+use crate::batch::{EndingReading, RunLimits, Runner, Workers};
 use crate::plan::{Branch, Draw, Kind};
 use crate::planning::branch::strikes;
 use crate::registry::is_program;
@@ -104,6 +104,20 @@ pub fn explain_spec(
     spec: &RunSpec,
     resolution: Resolution,
     workers: &dyn Workers,
+    progress: impl FnMut(),
+) -> Result<Explanation, DoesNotFail> {
+    explain_on(&Runner::new(workers), scenario, spec, resolution, progress)
+}
+
+/// Like [`explain_spec`], within the limits of `runner` and from its snapshots.
+///
+/// # Errors
+/// If the run does not fail.
+pub fn explain_on(
+    runner: &Runner<'_>,
+    scenario: &Scenario,
+    spec: &RunSpec,
+    resolution: Resolution,
     mut progress: impl FnMut(),
 ) -> Result<Explanation, DoesNotFail> {
     // A timeline knows the time of a monitor's violation only if it follows the events. It need not keep them.
@@ -149,9 +163,8 @@ pub fn explain_spec(
         is_judged_at_end,
         count: resolution.futures,
     };
-    let runner = Runner::new(workers);
     let mut measure = |at| {
-        let chance = futures.chance(at, &runner);
+        let chance = futures.chance(at, runner);
         progress();
         chance
     };
@@ -215,8 +228,8 @@ impl FailureProbabilityEstimator<'_> {
         {
             spec.only = Some([only.as_slice(), &spec.arrivals_after(at)].concat());
         }
-        let Ok(run) = limits.run(&spec, RunContext::default()) else { return false };
-        let Some(violation) = run.ending.violation() else { return false };
+        let ending = limits.read(&spec, &EndingReading);
+        let Some(violation) = ending.violation() else { return false };
         // Before the end, any violation counts, because a different check may detect the same damage first.
         !self.is_judged_at_end || violation.signature == self.violation.signature
     }

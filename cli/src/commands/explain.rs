@@ -5,7 +5,8 @@ use std::path::PathBuf;
 use clap::{Args, ValueHint};
 use serde_json::json;
 use testbed::RunContext;
-use testbed::explain::{Chance, Explanation, Jump, Resolution, explain_spec};
+use testbed::batch::Runner;
+use testbed::explain::{Chance, Explanation, Jump, Resolution, explain_on};
 use testbed::replay::SavedRun;
 use testbed::show;
 use testbed::timeline::Keep;
@@ -17,6 +18,7 @@ use crate::exit::Exit;
 use crate::guests::{ReplayInputs, warn_of_misses};
 use crate::problem::Problem;
 use crate::progress_line::ProgressLine;
+use crate::snapshots;
 use crate::term::{Style, Terminal};
 use crate::text::{as_called, counted, one_line};
 use crate::thread_pool::ThreadPool;
@@ -74,7 +76,9 @@ pub(crate) fn run(args: &ExplainArgs, term: &Terminal) -> Result<Exit, Problem> 
         line.show(format!("{measured} of {} moments", args.moments));
     };
     let resolution = Resolution { moments: args.moments, futures: args.futures };
-    let explanation = explain_spec(&scenario, &replay.spec, resolution, &ThreadPool::of(args.jobs), progress);
+    let pool = ThreadPool::of(args.jobs);
+    let runner = Runner::new(&pool).with_snapshots(snapshots::shared());
+    let explanation = explain_on(&runner, &scenario, &replay.spec, resolution, progress);
     drop(line);
     warn_of_misses(&replay.spec);
     let explanation = explanation.map_err(|passes| {

@@ -100,6 +100,7 @@ fn run_that_cannot_be_frozen_starts_again_and_says_why_once() {
     assert_eq!(shrunk.err.matches(FALLBACK).count(), 1, "{}", shrunk.err);
     has(&shrunk.err, &["a signal is on its way"]);
     assert_same_without_snapshots(&dir, 6);
+    has(&dir.line("explain small.json --allow-commands --moments 3 --futures 1").exits(1).err, &[FALLBACK]);
 }
 
 #[test]
