@@ -52,6 +52,7 @@
 //! | *spins:* no turn of its loop changes anything | single steps after the watchdog's stop | pauses between turns |
 //! | is in a *busy loop,* whose turns differ | a breakpoint that an earlier run has found (`loops.rs`) | pauses after a few turns |
 //! | *polls* without a timeout, and finds nothing | [`BUSY_POLLS`] such calls in a row | waits a little in each further one |
+//! | *yields* again and again | [`BUSY_YIELDS`] such calls in a row | waits longer in each further one |
 //! | *naps,* and does no work in between | [`POLLING_NAPS`] tiny sleeps in a row | naps longer (`polling.rs`) |
 //!
 //! The machine halts if a thread does not leave its loop, or if it computes while simulated time hardly passes
@@ -116,6 +117,8 @@ const SPIN_PAUSE_MAX: Duration = Duration::from_millis(10);
 const BUSY_POLLS: u32 = 32;
 /// The time for which each further one may wait.
 const BUSY_WAIT_NANOS: u64 = 1_000_000;
+/// After this many yields in a row, each takes a further microsecond, up to [`BUSY_WAIT_NANOS`].
+const BUSY_YIELDS: u32 = 128;
 /// After this many naps, with no work between them, a thread counts as polling.
 const POLLING_NAPS: u32 = 32;
 
@@ -301,13 +304,21 @@ impl Scheduler {
         } else {
             task.empty_polls.set(0);
         }
+        if !task.is_yielding.take() {
+            task.yields.set(0);
+        }
         self.enter(task, State::Ready);
     }
 
     /// Lets the other threads run for a moment.
     pub(crate) fn yield_now(&self, kernel: &Kernel, thread: &Thread) -> Sleep {
-        thread.task.assert_in_call();
-        delay(kernel, thread, YIELD_NANOS)
+        let task = &thread.task;
+        task.assert_in_call();
+        task.is_yielding.set(true);
+        task.yields.update(|count| count.saturating_add(1));
+        let excess = u64::from(task.yields.get().saturating_sub(BUSY_YIELDS));
+        let further_nanos = (1_000 * excess).min(BUSY_WAIT_NANOS);
+        kernel.sleep_until(kernel.now() + thread.random.delay(YIELD_NANOS) + further_nanos)
     }
 
     /// Blocks a call until `ready` gives a value. Returns `None` at the deadline. `mask` replaces the thread's signal mask.

@@ -80,6 +80,10 @@ pub(crate) struct Task {
     pub(super) is_poll_empty: Cell<bool>,
     /// How many naps it has had since its latest longer sleep, or its latest call that was not idle.
     pub(super) naps: Cell<u32>,
+    /// How many of its latest calls were `sched_yield`.
+    pub(super) yields: Cell<u32>,
+    /// Whether its current call is one.
+    pub(super) is_yielding: Cell<bool>,
     /// `None` before its first poll and after its end.
     pub(super) waker: RefCell<Option<Waker>>,
 }
@@ -93,6 +97,8 @@ impl Task {
             empty_polls: Cell::new(0),
             is_poll_empty: Cell::new(false),
             naps: Cell::new(0),
+            yields: Cell::new(0),
+            is_yielding: Cell::new(false),
             waker: RefCell::default(),
         }
     }
