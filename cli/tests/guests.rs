@@ -231,6 +231,27 @@ fn endless_loop_with_rare_calls_ends_the_run() {
 }
 
 #[test]
+fn loop_of_yields_waits_cheaply_until_another_call() {
+    let Some(dir) = dir("guest-yields", &[]) else { return };
+    const SCRIPT: &str = "
+def yields(seconds):
+    count, end = 0, time.monotonic() + seconds
+    while time.monotonic() < end: os.sched_yield(); count += 1
+    return count
+slow = yields(1)
+os.getppid()
+sys.exit(f'few: {slow < 2000}, quick again: {yields(0.0005) > 20}')";
+    has(&run_script(&dir, SCRIPT, "").exits(1).out, &["few: True, quick again: True"]);
+}
+
+#[test]
+fn long_path_is_read_whole() {
+    let Some(dir) = dir("guest-long-path", &[]) else { return };
+    let script = "open('./' * 1000 + 'far', 'w')\nsys.exit(f'found {os.listdir()}')";
+    has(&run_script(&dir, script, "").exits(1).out, &["found ['far']"]);
+}
+
+#[test]
 fn set_up_that_outlasts_the_run_is_named() {
     let Some(dir) = dir("guest-set-up", &[]) else { return };
     has(&run_script(&dir, "", "setup = 'sleep 9999'").exits(3).out, &["the set-up of n1 had not ended"]);

@@ -23,7 +23,12 @@ const O_LARGEFILE: i32 = 0o100_000;
 impl Call<'_> {
     /// Reads a string with its final zero.
     pub(super) fn text(&self, Ptr { address, .. }: Ptr<u8>) -> nix::Result<OsString> {
-        let mut bytes = self.tracee.read_some(address, libc::PATH_MAX as usize);
+        // Most texts are short, and the kernel takes longer for each further page.
+        const USUAL_BYTES_MAX: usize = 256;
+        let mut bytes = self.tracee.read_some(address, USUAL_BYTES_MAX);
+        if !bytes.contains(&0) {
+            bytes = self.tracee.read_some(address, libc::PATH_MAX as usize);
+        }
         let is_cut = bytes.len() == libc::PATH_MAX as usize;
         let end = bytes.iter().position(|byte| *byte == 0);
         bytes.truncate(end.ok_or(if is_cut { Errno::ENAMETOOLONG } else { Errno::EFAULT })?);

@@ -101,7 +101,16 @@ impl AddressSpace {
             let wanted = requests.iter().filter(|&&address| is_wanted(Point { file, address }));
             due.extend(wanted.filter_map(|address| mapping.locate(*address)));
         }
-        due.into_iter().try_for_each(|address| self.plant(tracee, address))
+        if due.is_empty() {
+            return Ok(());
+        }
+        due.sort_unstable();
+        due.dedup();
+        due.retain(|address| !self.breakpoints.contains_key(address));
+        self.has_planted |= !due.is_empty();
+        let former = tracee.plant_all(&due)?;
+        self.breakpoints.extend(due.into_iter().zip(former));
+        Ok(())
     }
 
     pub(super) fn plant(&mut self, tracee: &Tracee, address: u64) -> nix::Result<()> {

@@ -65,6 +65,10 @@ impl Mappings {
     fn watch_stores(&self, thread: &Thread) -> nix::Result<()> {
         let mut traps = thread.process.traps.borrow_mut();
         traps.stuck_syncs = self.stuck_syncs.get();
+        // Reading the memory map is slow, and most machines share no file.
+        if !self.files.borrow().iter().any(|mapped| mapped.is_shared) {
+            return Ok(());
+        }
         for region in thread.tracee.regions().iter().filter(|region| region.allows(libc::PROT_WRITE)) {
             let Some(mapped) = self.shared_by(region) else { continue };
             mapped.mirror.is_writable.set(true);

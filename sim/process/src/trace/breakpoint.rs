@@ -2,19 +2,25 @@
 //!
 //! The registers and flags are those of Intel's manual, volume 3, "Debug Registers".
 
+use std::fs::File;
 use std::mem::offset_of;
+use std::os::unix::fs::FileExt;
 
+use nix::errno::Errno;
 use nix::libc;
 use nix::sys::ptrace;
 
 use super::sys::Until;
 use super::{Stop, Tracee};
+use crate::abi::PAGE_BYTES;
 
 pub(crate) const INT3: u8 = 0xcc;
 /// This flag, RF, hides the next instruction from the debug registers. The processor sets it at each fault.
 pub(super) const RESUME_FLAG: u64 = 1 << 16;
 /// In DR7: the address in DR0 is that of an instruction, and is enabled.
 const DR7_L0: u64 = 1;
+/// From this many breakpoints on, whole pages are cheaper than two calls for each.
+const MANY_BREAKPOINTS: usize = 16;
 
 impl Tracee {
     /// Changes a byte of code in this process alone, and returns the former one.
@@ -25,6 +31,35 @@ impl Tracee {
         let former = std::mem::replace(&mut bytes[address as usize & 7], byte);
         ptrace::write(self.thread.get(), word, libc::c_long::from_le_bytes(bytes))?;
         Ok(former)
+    }
+
+    /// Puts a breakpoint at each address, and returns the former bytes. The addresses must be in ascending order.
+    pub(crate) fn plant_all(&self, addresses: &[u64]) -> nix::Result<Vec<u8>> {
+        if addresses.len() >= MANY_BREAKPOINTS
+            && let Ok(memory) = File::options().read(true).write(true).open(self.proc_entry("mem"))
+        {
+            let mut former = Vec::new();
+            for of_page in addresses.chunk_by(|a, b| a / PAGE_BYTES == b / PAGE_BYTES) {
+                former.extend(self.plant_in_page(&memory, of_page)?);
+            }
+            return Ok(former);
+        }
+        addresses.iter().map(|address| self.replace_code(*address, INT3)).collect()
+    }
+
+    fn plant_in_page(&self, memory: &File, addresses: &[u64]) -> nix::Result<Vec<u8>> {
+        let (Some(&first), Some(&last)) = (addresses.first(), addresses.last()) else {
+            return Ok(Vec::new());
+        };
+        let mut code = vec![0; (last - first) as usize + 1];
+        memory.read_exact_at(&mut code, first).map_err(|_| Errno::EFAULT)?;
+        let replace = |address: &u64| std::mem::replace(&mut code[(address - first) as usize], INT3);
+        let former = addresses.iter().map(replace).collect();
+        if memory.write_all_at(&code, first).is_ok() {
+            return Ok(former);
+        }
+        // A kernel with `proc_mem.force_override=never` writes no code through that file (`kernel-parameters.txt`).
+        addresses.iter().map(|address| self.replace_code(*address, INT3)).collect()
     }
 
     /// After a [`Stop::Fault`] with SIGTRAP: the address of the `int3`, if that was the cause.

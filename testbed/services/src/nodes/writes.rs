@@ -165,7 +165,9 @@ impl WriteLedger {
         let mut samples = vec![(offset, bytes[..bytes.len().min(SAMPLE_BYTES)].to_vec())];
         let ledger = self.nodes.entry(node).or_default();
         let failure = ledger.failed_writes.get(&file).map(|failed| (node, file, *failed));
-        for (start, label) in value_labels(bytes) {
+        // A run without clients has no label to find.
+        let searched = if self.values.is_empty() { &[] } else { bytes };
+        for (start, label) in value_labels(searched) {
             // A later copy of a synced value, such as a page of a tree, may be lost without harm.
             if let Some(write) = self.values.get_mut(label).filter(|write| !write.synced.contains_key(&node))
             {
