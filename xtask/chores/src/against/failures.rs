@@ -108,6 +108,8 @@ pub(crate) fn run(root: &Path, other: &str, minutes: u64, only: &[String]) -> io
     }
     let ratio = geometric_mean(pairs.iter().map(|[old, new]| new.seconds() / old.seconds()));
     println!("\ngeometric mean of {} ratios: {ratio:.2}; below 1 is better", pairs.len());
+    let of_shrinking = geometric_mean(pairs.iter().map(|[old, new]| new.shrink.div_duration_f64(old.shrink)));
+    println!("the same for the shrinking alone: {of_shrinking:.2}");
     println!("all results of {other}: {}", total(pairs.iter().map(|[old, _]| old)));
     println!("all results of this tree: {}", total(pairs.iter().map(|[_, new]| new)));
     Ok(())
