@@ -68,6 +68,8 @@ fn check(fact: &BasisFact) -> Option<String> {
         BasisFact::History => Some("the history".to_owned()),
         BasisFact::Assertions => Some("assertions".to_owned()),
         BasisFact::Output => Some("the output".to_owned()),
+        BasisFact::Redundancy => Some("redundancy".to_owned()),
+        BasisFact::Agreement(name) => Some(format!("the states of {name}")),
         _ => None,
     }
 }

@@ -18,6 +18,7 @@ mod names;
 mod quotes;
 mod recovery;
 mod refusals;
+mod replicas;
 mod search;
 mod services;
 mod set_up;

@@ -83,6 +83,7 @@ impl Service {
         rules.ready_within = ServiceSpec::READY_WITHIN;
         rules.stop_timeout = ServiceSpec::STOP_TIMEOUT;
         rules.ready = commands.ready.clone().unwrap_or_default();
+        rules.state.clone_from(&commands.state);
         let has_test = commands.test.is_some();
         Self {
             is_named: false,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use contract::Time;
+use rand::Rng;
 use run::audit::AuditCheck;
 use run::cost::COSTS;
 use run::stability::UNDER_LOSS;
@@ -73,6 +74,8 @@ impl Scenario {
         let has_services = self.commands().is_some_and(|it| it.fixed_nodes().is_some());
         recovery.stays_up = has_services;
         recovery.grants_quiet = has_services;
+        let share = self.file.check.redundancy.value.share();
+        recovery.redundancy = share > 0.0 && choices.stream("check.redundancy", 0).random_bool(share);
         recovery
     }
 

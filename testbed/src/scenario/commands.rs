@@ -203,7 +203,7 @@ fn refuse_stray_keys(file: &File, problems: &mut ProblemList) {
     let lists = [&cluster.setup, &cluster.beside].into_iter().flatten().flat_map(|list| list.0.first());
     let names = [&cluster.environment.0, &cluster.files.0].into_iter().flatten().map(|(name, _)| name);
     let texts = lists.chain(names).chain(cluster.node.0.iter().map(|(name, _)| name)).chain(&cluster.install);
-    let texts = texts.chain(&cluster.shelf).chain(file.operators.0.iter().map(|(name, _)| name));
+    let texts = texts.chain(&cluster.shelf).chain(&cluster.state).chain(file.operators.0.iter().map(|(name, _)| name));
     let tables = [
         cluster.client.as_ref().filter(|_| sql::client(cluster).is_none()).map(|it| &it.span),
         cluster.output.as_ref().map(|it| &it.span),
@@ -252,6 +252,7 @@ impl TemplateReader<'_> {
             }
             spec.ready = Some(probe);
         }
+        spec.state = cluster.state.as_ref().map(|command| self.command(command));
         for (name, overrides) in &cluster.node.0 {
             let number = name.value.strip_prefix('n').and_then(|number| number.parse().ok());
             match number.filter(|number| (1..=cluster.nodes.value.max()).contains(number)) {

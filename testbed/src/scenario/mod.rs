@@ -48,6 +48,7 @@ mod own_test;
 mod parameters;
 pub(crate) mod places;
 pub(crate) mod preload;
+mod redundancy;
 mod reference;
 mod rows;
 pub(crate) mod scalar;

@@ -28,6 +28,8 @@ section! {
         "run" run: Option<OneOrMany>,
         /// Commands that run in order when the faults have healed and the services are ready again.
         "finally" finally: Option<OneOrMany>,
+        /// A command that makes one write. It runs after `first`, and repeatedly for `check.redundancy`.
+        "progress" progress: Option<Text>,
         /// A folder of test commands with Antithesis's names, instead of `run`.
         "folder" folder: Option<Text>,
         /// Number of processes of each `run`, or of a folder's drivers at once. The default is 1, and 3 for a folder.
@@ -69,6 +71,7 @@ impl TemplateReader<'_> {
         spec.first = self.optional_commands(given.first.as_ref());
         spec.run = self.optional_commands(given.run.as_ref());
         spec.finally = self.optional_commands(given.finally.as_ref());
+        spec.progress = given.progress.as_ref().map(|command| self.command(command));
         spec.folder = given.folder.as_ref().map(|folder| folder.value.clone());
         let usual_copies = if given.folder.is_some() || has_templates { DRIVERS } else { 1 };
         spec.copies = given.copies.as_ref().map_or(usual_copies, |copies| copies.value);

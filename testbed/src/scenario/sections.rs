@@ -21,6 +21,7 @@ use super::options::ProtocolOptions;
 use super::own_test::Test;
 use super::parameters::FaultParameters;
 use super::preload::Preload;
+use super::redundancy::ShareOfRuns;
 use super::rows::Row;
 use super::scalar::{
     BitRate, ByteSize, Multiplier, Proportion, RandomizableField, RatePerSecond, RelativeWeight,
@@ -148,6 +149,8 @@ section! {
         "share-setup" share_setup: bool = "true",
         /// If given, the workload and the faults wait until each node passes this check, as they do for services.
         "ready" ready: Option<WithSpan<Readiness>>,
+        /// A command that prints a node's own data. After the load, all nodes must come to print the same.
+        "state" state: Option<WithSpan<String>>,
         /// Further processes of each node.
         "beside" beside: Option<OneOrMany>,
         /// Environment variables of all commands.
@@ -505,6 +508,8 @@ section! {
         "monitors" monitors: Option<Vec<ValidatedName<Monitors>>>,
         /// Progress required after faults end. Off by default.
         "liveness" liveness: Option<WithSpan<Liveness>>,
+        /// Whether writes must succeed while each replica of a Linux program pauses in turn, after the faults. A number is a share of the runs.
+        "redundancy" redundancy: WithSpan<ShareOfRuns> = "false",
         /// Situations that a sweep must reach. Each must occur in some of the seeds.
         "sometimes" sometimes: Vec<WithSpan<CoverageGoal>> = "[]",
         /// Whether clients read their keys after restarts and after the load. On by default only for Linux programs.

@@ -75,7 +75,9 @@ section! {
         "once" once: Option<OneOrMany>,
         /// A further condition on each replica, which is tested after `once`.
         "healthy" healthy: Option<WithSpan<Readiness>>,
-        /// Time for a replica to meet both conditions, at the start and after the faults.
+        /// A command that prints a replica's own data. After the load, all replicas must come to print the same.
+        "state" state: Option<Text>,
+        /// Time for a replica to meet both conditions, at the start and after the faults. It also bounds the checks of replicas.
         #[schemars(with = "String")]
         "ready-within" ready_within: Duration = "60s",
         /// Whether the process may exit with status 0.
@@ -295,6 +297,7 @@ impl TemplateReader<'_> {
         spec.ready = given.ready.as_ref().map(|given| self.probe(given)).unwrap_or_default();
         spec.once = self.optional_commands(given.once.as_ref());
         spec.healthy = given.healthy.as_ref().map(|given| self.probe(given)).unwrap_or_default();
+        spec.state = given.state.as_ref().map(|command| self.command(command));
         spec.ready_within = given.ready_within;
         let is_job = spec.is_job();
         spec.on_exit = match given.restart.text {

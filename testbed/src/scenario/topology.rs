@@ -18,8 +18,8 @@ const LOAD_TIME: Duration = Duration::from_secs(10);
 /// The default of `swarm.before-calls` in a fitted swarm.
 const BEFORE_CALLS: Proportion = Proportion(0.5);
 /// The keys of `[cluster]` that describe its own nodes.
-const NODE_KEYS: [&str; 9] =
-    ["command", "nodes", "setup", "ready", "beside", "node", "spares", "learners", "witnesses"];
+const NODE_KEYS: [&str; 10] =
+    ["command", "nodes", "setup", "ready", "state", "beside", "node", "spares", "learners", "witnesses"];
 
 /// The place of a key in a table, if the scenario gives it. A decoded value cannot tell that from its default.
 pub(super) fn place(root: &DeTable<'_>, table: &str, key: &str) -> Option<Span> {

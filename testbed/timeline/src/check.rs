@@ -118,6 +118,8 @@ const CHECKS: &[(&str, FindingKind, Option<&str>)] = &[
     ("test", FindingKind::Test, Some("A test command failed")),
     ("property", FindingKind::Test, Some("An assertion failed")),
     ("not-ready", FindingKind::Convergence, Some("A service did not recover")),
+    ("redundancy", FindingKind::Liveness, Some("No progress without one of the replicas")),
+    ("agreement", FindingKind::Convergence, Some("Replicas did not come to agree")),
     // Whole runs.
     ("liveness", FindingKind::Liveness, Some("Too little progress after the faults ended")),
     ("expect", FindingKind::Expectation, None),

@@ -81,6 +81,15 @@ impl<M: Clock> Driver<M> {
             // A skipped arrival has its timer too, so that a shrunk run stays close to its original.
             self.machine.sleep_until(due.min(end)).await;
             let end = self.records.borrow().early_load_end.unwrap_or(end);
+            if self.machine.now() >= end && self.records.borrow().is_load_extended {
+                self.machine.sleep_until(due).await;
+                agenda.arrive(number, due);
+                while let Some(request) = agenda.next_request(self.machine.now()) {
+                    // Shrinking must not drop these, or the system would seem to make no progress.
+                    self.perform(Request { arrival: FINAL, ..request }, agenda, client).await;
+                }
+                continue;
+            }
             if self.machine.now() >= end {
                 if !self.awaits_write() || due.max(self.machine.now()) >= end + WRITE_PATIENCE {
                     return;
@@ -133,15 +142,17 @@ impl<M: Clock> Driver<M> {
         }
         let turn = Turn { due: due.unwrap_or_else(|| machine.now()), timeout: self.timeout() };
         records.borrow_mut().latest_operation = operation.name();
-        let entry = operation.invoke(&mut records.borrow_mut(), machine.now(), *me, arrival);
+        let start = machine.now();
+        let entry = operation.invoke(&mut records.borrow_mut(), start, *me, arrival);
         let result = machine.within(turn.timeout, C::TIMEOUT, client.perform(&operation, turn)).await;
         let result = result.unwrap_or_else(|| Err(client.timed_out()));
         let error = result.as_ref().err().map(Failure::reason);
         records.borrow_mut().answers.add(client.latest_node(), operation.name(), error);
-        if operation.is_write()
-            && let Some(reason) = error
-        {
-            records.borrow_mut().written.last_failure = Some(reason.to_owned());
+        if operation.is_write() {
+            match error {
+                Some(reason) => records.borrow_mut().written.last_failure = Some(reason.to_owned()),
+                None => records.borrow_mut().note_progress(start),
+            }
         }
         let outcome = Failure::outcome(result);
         operation.complete(&mut records.borrow_mut(), machine.now(), *me, entry, outcome.clone());

@@ -283,12 +283,14 @@ impl<M: Clone + Display + Hash + WireSize + 'static> Harness<M> {
                     }
                     continue;
                 }
+                let is_checking = system.advance_last_checks(spec, until);
                 let phases = system.phases();
                 if let Some(phases) = phases {
                     phases.end_load();
                 }
                 let repairs = end_of_repairs(spec, nemesis, &records.borrow()).filter(|end| *end > until);
-                let goes_on = needs_overtime(spec, &records.borrow(), until)
+                let goes_on = is_checking
+                    || needs_overtime(spec, &records.borrow(), until)
                     || phases.is_some_and(|phases| phases.needs_overtime(until));
                 until = repairs.or_else(|| goes_on.then(|| until + OVERTIME_STEP))?;
                 if repairs.is_none() && self.loaded.is_none() {

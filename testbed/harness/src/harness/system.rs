@@ -68,6 +68,13 @@ pub trait System: Nodes {
         None
     }
 
+    /// Carries on the checks that it makes after its load, and returns whether they need more time.
+    ///
+    /// It is called when the time of the load is up, and then in each step of the overtime.
+    fn advance_last_checks(&mut self, _spec: &RunSpec, _now: Time) -> bool {
+        false
+    }
+
     /// Its state at the end of the quiet tail, if it can tell.
     fn recovery(&self) -> Option<&dyn Recovery> {
         None

@@ -67,6 +67,10 @@ pub struct Records {
     pub quiet_from: Time,
     /// The end of the load, if that has come before its time.
     pub(crate) early_load_end: Option<Time>,
+    /// Whether the load outlasts its time, because a check of the system needs more writes.
+    pub is_load_extended: bool,
+    /// The start of the latest write that has succeeded.
+    pub latest_progress: Option<Time>,
     /// The name of the latest operation that a driver has invoked. It is empty before the first.
     pub latest_operation: &'static str,
     pub(crate) outages: OutageClock,
@@ -128,6 +132,8 @@ impl Records {
             writes_by_group: Vec::new(),
             quiet_from,
             early_load_end: None,
+            is_load_extended: false,
+            latest_progress: None,
             latest_operation: "",
             outages: OutageClock::default(),
             invoked: Vec::new(),
@@ -151,6 +157,11 @@ impl Records {
     /// Whether a write of a workload has certainly changed data.
     pub(crate) fn has_acknowledged_write(&self) -> bool {
         self.written.answered > self.swaps.refused
+    }
+
+    /// Notes the success of a write that began at this time.
+    pub fn note_progress(&mut self, start: Time) {
+        self.latest_progress = self.latest_progress.max(Some(start));
     }
 
     /// How many of the workloads' last writes have failed in a row, and the time from the answer before them to the last.

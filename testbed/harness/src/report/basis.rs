@@ -42,6 +42,14 @@ pub enum BasisFact {
     OnlySometimes,
     /// Patterns or reports of the nodes' output were checked.
     Output,
+    /// The system made progress while each replica was paused in turn.
+    Redundancy,
+    /// That was to be checked, but could not be. The detail says why.
+    NoRedundancyCheck,
+    /// The replicas of this service printed the same state.
+    Agreement(String),
+    /// They all printed nothing as their state.
+    EmptyState(String),
 
     /// This service answered after the faults.
     Answered(String),
@@ -222,9 +230,9 @@ impl Basis {
     }
 
     fn has_finished_check(&self) -> bool {
-        let is_check =
-            |fact| matches!(fact, &BasisFact::Finished(_) | &BasisFact::History | &BasisFact::Assertions);
-        self.facts.keys().any(is_check)
+        use BasisFact::{Agreement, Assertions, Finished, History, Redundancy};
+
+        self.facts.keys().any(|fact| matches!(fact, Finished(_) | History | Assertions | Redundancy | Agreement(_)))
     }
 
     fn has_unfinished_test(&self) -> bool {
@@ -297,6 +305,13 @@ impl Basis {
                 if !self.has(&BasisFact::Reconnected(caller.clone(), server.clone())) =>
             {
                 RunWarning::NotReconnected(caller.clone(), server.clone())
+            }
+            // A fault may prevent the check in some runs.
+            BasisFact::NoRedundancyCheck if !self.has(&BasisFact::Redundancy) => {
+                RunWarning::UncheckedRedundancy(detail())
+            }
+            BasisFact::EmptyState(name) if !self.has(&BasisFact::Agreement(name.clone())) => {
+                RunWarning::EmptyState(name.clone())
             }
             BasisFact::WritesFailed => RunWarning::FailedWrites,
             BasisFact::Hung(name) => RunWarning::HungCommand(name.clone()),

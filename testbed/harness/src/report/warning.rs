@@ -61,6 +61,10 @@ pub enum RunWarning {
     FailedChild(String, String),
     /// The clients' last writes all failed, and the last fault does not explain that.
     FailedWrites,
+    /// No run could check redundancy, for this reason.
+    UncheckedRedundancy(String),
+    /// The replicas of this service printed nothing as their state.
+    EmptyState(String),
     /// This node was called while no fault was in force, and did not answer. The number is the port.
     NoAnswer(String, Option<u16>),
     /// This server was not called after the faults.
@@ -133,6 +137,8 @@ impl RunWarning {
                 sentence!("a process on {name} failed unnoticed: {how}", how = Sentence::quote(how))
             }
             Self::FailedWrites => "the clients' writes still failed after the last fault".into(),
+            Self::UncheckedRedundancy(why) => sentence!("redundancy was not checked, because {why}"),
+            Self::EmptyState(name) => sentence!("`state` printed nothing on {name}, so nothing was compared"),
             Self::UnreadFile(path, line) => sentence!(
                 "no check reads {path}, which says: {line}",
                 path = Sentence::quote(path),

@@ -301,7 +301,9 @@ impl RunSpec {
 
     /// Whether only the load ends at [`RunSpec::until`]. The run then goes on until each client has finished.
     pub fn has_overtime(&self) -> bool {
-        self.read_back.at_end || self.call_model().is_some() || self.system.layout().has_start_up()
+        let layout = self.system.layout();
+        let checks_replicas = self.recovery.redundancy || layout.compares_states();
+        self.read_back.at_end || self.call_model().is_some() || layout.has_start_up() || checks_replicas
     }
 
     /// The spec without the parts that only its load reads. Runs with equal results have the same start-up.
@@ -322,6 +324,7 @@ impl RunSpec {
             client_targets: BTreeMap::new(),
             fault_details: BTreeMap::new(),
             checks: Checks { liveness: None, ..self.checks.clone() },
+            recovery: RecoverySpec { redundancy: false, ..self.recovery },
             read_back: ReadBackSpec::default(),
             expectations: Vec::new(),
             until: Time::ZERO,

@@ -31,4 +31,7 @@ pub struct RecoverySpec {
     /// Whether the system may ask for a quiet period during the load.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub grants_quiet: bool,
+    /// Whether each replica pauses in turn after the faults, while the others must make progress.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub redundancy: bool,
 }

@@ -45,6 +45,11 @@ pub(crate) trait Layout {
         false
     }
 
+    /// Whether the replicas' states are compared after the load.
+    fn compares_states(&self) -> bool {
+        false
+    }
+
     /// The wire protocol of the clients. `None` if the system brings clients of its own.
     fn wire_protocol(&self) -> Option<ClientProtocol> {
         None

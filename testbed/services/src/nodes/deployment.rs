@@ -17,6 +17,7 @@ use sim::code::{BusyLoop, FunctionCoverage};
 use sim::config::WorldSettings;
 use timeline::Recorder;
 
+use super::agreement::Agreement;
 use super::assertions::Assertions;
 use super::contacts::ContactLog;
 use super::containers;
@@ -37,6 +38,7 @@ use super::symptoms::ChildFailures;
 use super::transcript::FatalError;
 use super::waits::WaitLog;
 use super::writes::{Down, WriteLedger};
+use crate::template::Layout;
 
 /// Holds the parts that the machines of a run share. Each part has one job, and the file with its name.
 pub(crate) struct Deployment {
@@ -46,6 +48,7 @@ pub(crate) struct Deployment {
     pub(crate) output: Rc<OutputLog>,
     pub(crate) names: Names,
     pub(crate) assertions: Assertions,
+    pub(crate) agreement: Agreement,
     pub(crate) errands: Errands,
     pub(crate) stalls: StallLog,
     pub(crate) quiet: QuietPeriod,
@@ -130,6 +133,7 @@ impl Deployment {
         Self {
             assertions: Assertions::new(&lifecycle, &output, spec.passed_over.clone()),
             names: Names::new(&expander),
+            agreement: Agreement::default(),
             errands: Errands::new(&lifecycle),
             stalls: StallLog::new(&control),
             quiet: QuietPeriod::new(&lifecycle),
@@ -167,6 +171,20 @@ impl Deployment {
     /// Whether a node has commands for its set-up, and they have yet to finish.
     pub(crate) fn awaits_set_up(&self, node: NodeId) -> bool {
         !self.node(node).is_set_up && self.expander.service(node).has_set_up()
+    }
+
+    /// The replicas of each service that has several.
+    pub(crate) fn replica_sets(&self) -> Vec<Vec<NodeId>> {
+        let servers = self.expander.nodes().filter(|node| self.expander.commands.test_on(*node).is_none());
+        let sets = BTreeSet::from_iter(servers.map(|node| self.expander.members(None, node)));
+        sets.into_iter().filter(|replicas| replicas.len() > 1).collect()
+    }
+
+    /// Notes the time by which all faults so far will have ended.
+    pub(crate) fn note_faults_end(&self, end: Option<Time>) {
+        if self.lifecycle.faults_end.replace(end) != end {
+            self.contacts.borrow_mut().close_requests(self.control.now());
+        }
     }
 
     /// The kernels of the machines that are up.

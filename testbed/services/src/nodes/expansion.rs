@@ -154,6 +154,11 @@ impl Expander {
             .expect("each node is a replica of a service")
     }
 
+    /// The name of a node and its peers.
+    pub(super) fn set_name(&self, node: NodeId) -> String {
+        self.commands.replica(node).map_or_else(|| "the cluster".to_owned(), |(service, _)| service.name.clone())
+    }
+
     /// The host name of each named node, and then its other names.
     pub(super) fn host_names(&self) -> BTreeMap<Address, Vec<String>> {
         let names = |(node, own): (NodeId, &String)| {

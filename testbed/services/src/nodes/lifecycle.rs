@@ -14,7 +14,7 @@ use super::expansion::Expander;
 use super::uptime::Lives;
 
 /// The least time that a system gets after a fault to elect a leader and to connect again. Its errors mean nothing until then.
-const SETTLING_TIME: Duration = Duration::from_secs(2);
+pub(crate) const SETTLING_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
@@ -83,6 +83,8 @@ pub(crate) struct Lifecycle {
     pub(crate) recovery_start: Cell<Option<Time>>,
     /// The time by which all faults so far will have ended, if any has struck.
     pub(crate) faults_end: Cell<Option<Time>>,
+    /// Whether the load's time is up, and the check of redundancy has begun.
+    pub(crate) is_checking_redundancy: Cell<bool>,
     /// The length of the longest outage so far.
     pub(crate) longest_outage: Cell<Duration>,
     /// The time until which a machine may still use a node's former address.
@@ -111,6 +113,7 @@ impl Lifecycle {
             load_start: Cell::new(Time::ZERO),
             recovery_start: Cell::new(None),
             faults_end: Cell::new(None),
+            is_checking_redundancy: Cell::new(false),
             longest_outage: Cell::default(),
             stale_caches: RefCell::default(),
             changes: Changes::default(),
@@ -195,6 +198,16 @@ impl Lifecycle {
         // A fault may have left a node unable to serve without stopping it.
         self.statuses.borrow_mut().values_mut().for_each(NodeStatus::doubt);
         self.announce();
+    }
+
+    /// Probes a node again during the load, until it [is ready](GracefulStop::is_ready).
+    pub(crate) fn probe_again(&self, node: NodeId) {
+        if self.expander.service(node).is_probed {
+            let mut status = self.status(node);
+            status.doubt();
+            status.is_awaited = true;
+            self.announce();
+        }
     }
 
     pub(super) fn after_down(&self, node: NodeId) {

@@ -158,7 +158,38 @@ impl GuestMachine {
             started => or_end(&self.deployment, self.address, started).await,
         };
         self.read_output(&process, false);
-        let how = match timeout(limit, process.finish()).await {
+        self.await_success(&process, limit, process.finish()).await
+    }
+
+    /// Like [`complete`](Self::complete), but returns the lines of the command's standard output.
+    pub(crate) async fn output_of(&self, command: &Command, limit: Duration) -> Result<Vec<String>, String> {
+        let process = or_end(&self.deployment, self.address, self.launch_as(command, Visibility::Hidden)).await;
+        process.child.stdin.close();
+        let mut lines = Vec::new();
+        let mut bytes = 0;
+        let exit = async {
+            while bytes <= ANSWER_BYTES_MAX
+                && let Some(line) = process.child.stdout.line(LINE_BYTES_MAX).await
+            {
+                bytes += line.len() + 1;
+                lines.push(line);
+            }
+            process.finish().await
+        };
+        let result = self.await_success(&process, limit, exit).await;
+        if bytes > ANSWER_BYTES_MAX {
+            return Err(format!("printed more than {} MiB", ANSWER_BYTES_MAX >> 20));
+        }
+        result.map(|()| lines)
+    }
+
+    async fn await_success(
+        &self,
+        process: &GuestProcess,
+        limit: Duration,
+        exit: impl Future<Output = Exit>,
+    ) -> Result<(), String> {
+        let how = match timeout(limit, exit).await {
             Ok(Exit::Status(0)) => return Ok(()),
             Ok(exit) => exit.to_string(),
             Err(_) => format!("did not end within {} s", limit.as_secs_f64()),

@@ -9,11 +9,12 @@
 //! `node.rs` runs the processes of a service. `readiness.rs` probes them, `uptime.rs` tells whether they stay up, and
 //! `lifecycle.rs` holds the results. The `Deployment` outlives crashes. `output.rs` reads what the processes print, and
 //! `assertions.rs` what their SDKs report. `rehearsal.rs` runs a set-up once for all seeds. `name_server.rs` answers
-//! look-ups from the state in `names.rs`.
+//! look-ups from the state in `names.rs`. `agreement.rs` compares the replicas at the end.
 //!
 //! Three parts explain a failure. `transcript.rs` finds a process's fatal error, `writes.rs` the lost data that the
 //! failure involves, and `waits.rs` the threads that hang.
 
+pub(crate) mod agreement;
 pub(crate) mod assertions;
 pub(crate) mod certificates;
 pub(crate) mod connection;
@@ -34,7 +35,7 @@ mod new_address;
 pub(crate) mod node;
 mod observations;
 pub(crate) mod output;
-mod probe;
+pub(crate) mod probe;
 pub(crate) mod quiet;
 pub(crate) mod readiness;
 mod recent_text;

@@ -17,7 +17,7 @@ use program::time::{sleep, timeout};
 use super::deployment::Deployment;
 use super::lifecycle::Phase;
 use super::machine::{GuestMachine, GuestProcess, await_last_lines};
-use super::{errands, quiet, readiness};
+use super::{agreement, errands, quiet, readiness};
 use crate::model::{Process, Stage};
 use harness::spec::{ContainerSpec, ExitPolicy, SignalName};
 
@@ -75,6 +75,9 @@ pub(crate) async fn run(
     boot.note_start();
     if deployment.expander.service(node).rules.has_templates {
         drop(program::spawn(errands::serve(boot.machine.clone(), node)));
+    }
+    if deployment.expander.service(node).rules.state.is_some() {
+        drop(program::spawn(agreement::read_states(boot.machine.clone(), node)));
     }
     if needs_probes {
         deployment.lifecycle.announce();

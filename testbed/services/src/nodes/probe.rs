@@ -14,7 +14,7 @@ use super::response;
 use harness::spec::Probe;
 
 /// The usual time for one connection or command.
-const PATIENCE: Duration = Duration::from_secs(5);
+pub(crate) const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The error names the first condition that does not hold.
 pub(super) async fn check(probe: &Probe, machine: &GuestMachine, node: NodeId) -> Result<(), String> {

@@ -141,7 +141,9 @@ impl StartedServices {
         let client = (own_setup.is_none() && spec.world.clients > 0).then_some(&commands.client);
         let protocol = client.map(|client| protocol::open(&deployment, spec, client));
         let suite = commands.test.as_ref().map(|test| Rc::new(Suite::new(&deployment, spec, test, &records)));
+        let redundancy = Rc::default();
         let basis = BasisReader {
+            redundancy: Rc::clone(&redundancy),
             spec: Rc::clone(&harness.spec),
             deployment: Rc::clone(&deployment),
             suite: suite.clone(),
@@ -192,6 +194,8 @@ impl StartedServices {
             world: harness.world.clone(),
             deployment: Rc::clone(&deployment),
             suite,
+            records: Rc::clone(&records),
+            redundancy,
             evidence,
             cores,
             shell,

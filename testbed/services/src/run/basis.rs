@@ -1,5 +1,6 @@
 //! Reads the facts of a finished run on which a pass would rest. [`Basis`](harness::report::Basis) judges them.
 
+use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::ops::Range;
@@ -15,6 +16,7 @@ use harness::text::shown;
 use program::ip_of;
 
 use super::reconnections;
+use super::redundancy::RedundancyCheck;
 use crate::faults;
 use crate::model::{Service, has_patterns};
 use crate::nodes::contacts::ServerContacts;
@@ -29,6 +31,7 @@ pub(super) struct BasisReader {
     pub(super) spec: Rc<RunSpec>,
     pub(super) deployment: Rc<Deployment>,
     pub(super) suite: Option<Rc<Suite>>,
+    pub(super) redundancy: Rc<RefCell<RedundancyCheck>>,
     /// Whether a Rust test's own setup checks the run.
     pub(super) has_setup: bool,
 }
@@ -83,6 +86,8 @@ impl BasisReader {
         if has_patterns(output) || output.converges {
             facts.push(BasisFact::Output);
         }
+        facts.extend(self.deployment.agreement.facts.borrow().iter().cloned());
+        self.redundancy.borrow().add_to(basis);
         basis.extend(facts);
     }
 

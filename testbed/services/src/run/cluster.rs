@@ -3,13 +3,15 @@
 //! Each node's program owns that node's processes. So a [`ProgramCluster`] provides the machines, the clients and the
 //! properties. The phases of a run and the faults of processes are the services' own.
 
+use std::cell::RefCell;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
 use contract::{NodeId, Seed, Time};
-use harness::history::records::Records;
+use harness::client::needs_overtime;
+use harness::history::records::{Records, SharedRecords};
 use harness::measure::Sample;
 use harness::nemesis::{Calendar, Capabilities, Nemesis, Nodes, OwnFault, OwnFaults, SetUp, Stop};
 use harness::report::panics::Caught;
@@ -26,6 +28,7 @@ use timeline::Sentence;
 
 use super::basis::{outages, strikes};
 use super::evidence::Evidence;
+use super::redundancy::{CheckedRun, RedundancyCheck};
 use crate::faults::{self, ServiceFault};
 use crate::nodes::deployment::Deployment;
 use crate::nodes::lifecycle::Phase;
@@ -38,6 +41,8 @@ pub(super) struct ServiceCluster {
     pub(super) world: World<Packet>,
     pub(super) deployment: Rc<Deployment>,
     pub(super) suite: Option<Rc<Suite>>,
+    pub(super) records: SharedRecords,
+    pub(super) redundancy: Rc<RefCell<RedundancyCheck>>,
     pub(super) evidence: Evidence,
     /// See [`RunContext::cores`](harness::RunContext::cores).
     pub(super) cores: Option<PathBuf>,
@@ -54,6 +59,7 @@ impl ServiceCluster {
         if let Some(suite) = &self.suite {
             suite.plan_load(spec);
         }
+        self.redundancy.borrow_mut().plan(spec, &self.records);
     }
 
     /// Whether the services are settled, and the test has come this far.
@@ -102,9 +108,7 @@ impl System for ServiceCluster {
         lifecycle.damaged.replace(nemesis.extent().damaged);
         lifecycle.longest_outage.set(outages(nemesis.faults()).max().unwrap_or_default());
         let end = strikes(nemesis.faults()).map(|(fault, action)| fault.at + longest_effect(action)).max();
-        if lifecycle.faults_end.replace(end) != end {
-            self.deployment.contacts.borrow_mut().close_requests(self.world.now());
-        }
+        self.deployment.note_faults_end(end);
     }
 
     fn ending(&self) -> Option<Ending> {
@@ -125,6 +129,17 @@ impl System for ServiceCluster {
 
     fn phases(&self) -> Option<&dyn Phases> {
         Some(self)
+    }
+
+    fn advance_last_checks(&mut self, spec: &RunSpec, now: Time) -> bool {
+        let Self { programs, deployment, records, redundancy, .. } = self;
+        if redundancy.borrow_mut().advance(&mut CheckedRun { programs, deployment, records }) {
+            return true;
+        }
+        self.end_load();
+        // States are comparable only when nothing writes any more.
+        let is_busy = self.needs_overtime(now) || needs_overtime(spec, &self.records.borrow(), now);
+        is_busy || spec.quiet_from <= spec.until && self.deployment.agreement.advance(&self.deployment)
     }
 
     fn recovery(&self) -> Option<&dyn Recovery> {
@@ -161,7 +176,9 @@ impl Phases for ServiceCluster {
     }
 
     fn end_load(&self) {
-        self.deployment.lifecycle.end_load();
+        if !self.records.borrow().is_load_extended {
+            self.deployment.lifecycle.end_load();
+        }
     }
 
     fn needs_overtime(&self, now: Time) -> bool {

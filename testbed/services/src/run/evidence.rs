@@ -123,6 +123,7 @@ impl Evidence {
         report.borrow_mut().reread_losses = writes.borrow().reread(at);
         report.borrow_mut().cut_requests =
             self.deployment.waits.borrow().cut_requests(at, &violation.subjects.nodes);
+        violation.add_all(self.basis.redundancy.borrow().pauses_until(at));
         violation.add_all(self.deployment.names.facts());
         violation.add_all(stalls.facts());
         let strikes = Vec::from_iter(fired.iter().filter(|fault| fault.at <= at && fault.kind().is_some()));

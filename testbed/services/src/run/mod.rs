@@ -7,6 +7,7 @@ mod cluster;
 mod evidence;
 mod host;
 mod reconnections;
+mod redundancy;
 mod sharing;
 mod snapshots;
 

@@ -3,7 +3,7 @@
 //! | Phase | Commands |
 //! |---|---|
 //! | start-up, once the services are healthy | `first` |
-//! | load | `run`, or the drivers of a [folder] |
+//! | load | `run`, or the drivers of a [folder]; `progress` joins them for the check of redundancy |
 //! | recovery, once the services are healthy again | `finally` |
 //!
 //! `step.rs` runs one command and judges its exit. `commands.rs` records which have finished.
@@ -32,7 +32,7 @@ use std::time::Duration;
 
 use contract::Time;
 use futures::FutureExt;
-use futures::future::{Either, LocalBoxFuture, join_all, select};
+use futures::future::{Either, LocalBoxFuture, join, join_all, select};
 use program::Node;
 use program::time::{sleep, timeout};
 use rand::Rng;
@@ -43,8 +43,8 @@ use self::history::PrintedHistory;
 use self::step::Step;
 use crate::nodes::deployment::Deployment;
 use crate::nodes::lifecycle::Phase;
-use crate::nodes::machine::GuestMachine;
-use crate::nodes::node;
+use crate::nodes::machine::{GuestMachine, Visibility};
+use crate::nodes::{node, probe};
 use harness::history::records::SharedRecords;
 use harness::report::{BasisFact, Ending};
 use harness::spec::{RunSpec, TestSpec};
@@ -77,6 +77,7 @@ pub(crate) struct Suite {
     spec: TestSpec,
     folder: OnceCell<Folder>,
     history: Option<PrintedHistory>,
+    records: SharedRecords,
     has_clients: bool,
     /// It is unknown during the start-up.
     load: OnceCell<LoadPlan>,
@@ -127,6 +128,7 @@ impl Suite {
             spec: spec.clone(),
             folder: OnceCell::new(),
             history: spec.history.as_ref().map(|_| PrintedHistory::new(records)),
+            records: Rc::clone(records),
             has_clients: run.world.clients > 0,
             load: OnceCell::new(),
             is_interrupted: Cell::new(false),
@@ -163,7 +165,7 @@ impl Suite {
         if self.is_running.replace(true) {
             self.is_interrupted.set(self.spec.resumes_run);
         }
-        let is_complete = session.load().await;
+        let (is_complete, ()) = join(session.load(), session.show_progress()).await;
         self.is_running.set(false);
         deployment
             .lifecycle
@@ -262,6 +264,11 @@ impl Session<'_> {
         {
             self.run_in_time(&step).await;
         }
+        // A command that cannot succeed must not be blamed on a missing replica.
+        for step in suite.steps("progress", suite.spec.progress.as_slice()) {
+            self.run_in_time(&step).await;
+            suite.records.borrow_mut().note_progress(suite.deployment.control.now());
+        }
         // Before any fault, these only prepare the later checks.
         if suite.has_later_commands() {
             suite.commands.forget_successes();
@@ -297,6 +304,23 @@ impl Session<'_> {
             self.note_unfinished(patience);
         }
         is_complete
+    }
+
+    /// Repeats `progress` while the check of redundancy needs it.
+    async fn show_progress(&self) {
+        let Suite { deployment, spec, records, .. } = &**self.suite;
+        let Some(text) = spec.progress.as_ref().filter(|_| records.borrow().is_load_extended) else { return };
+        let command = deployment.expander.command(text, spec.node);
+        let lifecycle = &deployment.lifecycle;
+        lifecycle.until(|| lifecycle.is_checking_redundancy.get() || !self.suite.is_loading()).await;
+        while self.suite.is_loading() {
+            let start = deployment.control.now();
+            match self.machine.complete(&command, probe::PATIENCE, Visibility::Hidden).await {
+                Ok(()) => records.borrow_mut().note_progress(start),
+                Err(why) => records.borrow_mut().last_failure = Some(format!("`test.progress` {why}")),
+            }
+            self.suite.pause().await;
+        }
     }
 
     /// Records the commands that are about to be killed.

@@ -32,6 +32,9 @@ pub struct CommandSpec {
     /// If given, the load waits until each of those nodes passes this.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ready: Option<Probe>,
+    /// The [state](ServiceSpec::state) of each of those nodes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
     /// The clients.
     pub client: ClientSpec,
     /// The meaning of the nodes' output.
@@ -100,6 +103,7 @@ impl CommandSpec {
             .flat_map(NodeCommands::commands)
             .chain(self.services.iter().flat_map(ServiceSpec::steps))
             .chain(self.ready.iter().flat_map(|probe| &probe.command))
+            .chain(&self.state)
             .chain(self.test.iter().flat_map(TestSpec::commands))
             .chain(self.operators.values().map(|operator| &operator.command))
             .chain(&self.client.command)

@@ -30,6 +30,9 @@ pub struct ServiceSpec {
     pub once: Vec<String>,
     /// When a ready replica is healthy. It is tested only after [`once`](Self::once).
     pub healthy: Probe,
+    /// A command that prints a replica's own data. At the end of a run, all replicas must come to print the same.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub state: Option<String>,
     /// The time that a replica has to become healthy.
     pub ready_within: Duration,
     /// The meaning of an exit of the main process.
@@ -149,7 +152,8 @@ impl ServiceSpec {
     /// Its commands beside those of its replicas.
     pub fn steps(&self) -> impl Iterator<Item = &String> {
         let hooks = self.post_start.iter().map(|hook| &hook.command);
-        self.once.iter().chain(hooks).chain(&self.ready.command).chain(&self.healthy.command)
+        let probes = self.ready.command.iter().chain(&self.healthy.command);
+        self.once.iter().chain(hooks).chain(probes).chain(&self.state)
     }
 
     /// The patterns of its probes.

@@ -76,6 +76,10 @@ impl Layout for CommandSpec {
         self.awaits_servers() || self.test.is_some()
     }
 
+    fn compares_states(&self) -> bool {
+        self.state.is_some() || self.services.iter().any(|service| service.state.is_some())
+    }
+
     fn wire_protocol(&self) -> Option<ClientProtocol> {
         Some(self.client.speaks)
     }

@@ -20,6 +20,9 @@ pub struct TestSpec {
     pub run: Vec<String>,
     /// These run in order, when the services have recovered.
     pub finally: Vec<String>,
+    /// Its success shows progress to the check of [redundancy](crate::spec::RecoverySpec::redundancy).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub progress: Option<String>,
     /// A folder of commands with Antithesis's names, relative to the scenario's.
     pub folder: Option<String>,
     /// How many processes of each `run`, or how many drivers of the folder, run at once.
@@ -72,6 +75,6 @@ impl TestSpec {
 
     /// Its commands, without those of its folder.
     pub fn commands(&self) -> impl Iterator<Item = &String> {
-        self.first.iter().chain(&self.run).chain(&self.finally)
+        self.first.iter().chain(&self.run).chain(&self.finally).chain(&self.progress)
     }
 }
