@@ -1,5 +1,6 @@
-//! `seedbed shelf`: lists, installs and removes real systems.
+//! `seedbed shelf`: lists, installs and removes real systems, and finds their bugs.
 
+mod find;
 mod list;
 
 use std::path::{Path, PathBuf};
@@ -33,6 +34,8 @@ enum ShelfCommand {
     Build(Releases),
     /// Remove one version of each system, or all; no run may be using it
     Remove(Releases),
+    /// Install a version that has a trophy, and hunt for that bug
+    Find(find::FindArgs),
 }
 
 #[derive(Debug, Args)]
@@ -59,14 +62,18 @@ pub(crate) fn run(args: &ShelfArgs, term: &Terminal) -> Result<Exit, Problem> {
         Some(ShelfCommand::Install(releases)) => install(releases, from, term),
         Some(ShelfCommand::Build(releases)) => build(releases, from.unwrap_or(Path::new(".")), term),
         Some(ShelfCommand::Remove(releases)) => remove(&releases.parse()?, term),
+        Some(ShelfCommand::Find(args)) => return find::run(args, from, term),
     };
-    match done {
-        Ok(()) => Ok(Exit::Holds),
-        Err(error @ ShelfError::Interrupted) => {
+    done.map_or_else(|error| exit_of(error, term), |()| Ok(Exit::Holds))
+}
+
+fn exit_of(error: ShelfError, term: &Terminal) -> Result<Exit, Problem> {
+    match error {
+        ShelfError::Interrupted => {
             term.write(OutputStream::Stderr, &format!("{error}; {}\n", error.remedy()));
             Ok(Exit::Interrupted)
         }
-        Err(error) => Err(error.into()),
+        _ => Err(error.into()),
     }
 }
 
@@ -122,14 +129,18 @@ fn remove(releases: &[Release], term: &Terminal) -> Result<(), ShelfError> {
 fn sweep_line(catalogue: &Catalogue, release: &Release, from: Option<&Path>) -> Result<String, ShelfError> {
     let system = catalogue.system(release.system())?;
     let name = &system.scenarios[0];
-    let mut files =
-        from.into_iter().flat_map(|it| [it.join(format!("{name}.toml")), it.join(examples::SCENARIO)]);
-    let scenario = files.find(|file| file.is_file()).unwrap_or_else(|| format!("real/{name}").into());
     let mut overrides = system.set.get(name).cloned().unwrap_or_default();
     if release.version() != Some(&system.package.version) {
         overrides.push(format!("cluster.shelf={release}"));
     }
-    let mut words = vec![myself(), "sweep".to_owned(), scenario.display().to_string()];
+    let mut words = vec![myself(), "sweep".to_owned(), scenario_path(name, from).display().to_string()];
     words.extend(overrides.into_iter().flat_map(|setting| ["--set".to_owned(), setting]));
     Ok(command_line(&words) + " --for 1min")
+}
+
+/// A copy of a scenario comes before the built-in one.
+fn scenario_path(name: &str, from: Option<&Path>) -> PathBuf {
+    let mut files =
+        from.into_iter().flat_map(|it| [it.join(format!("{name}.toml")), it.join(examples::SCENARIO)]);
+    files.find(|file| file.is_file()).unwrap_or_else(|| format!("real/{name}").into())
 }

@@ -18,7 +18,9 @@ fn with_store(name: &str) -> Option<TestDir> {
 fn redundancy_shows_a_stuck_replica_that_a_restart_would_cure() {
     let Some(dir) = with_store("redundancy") else { return };
     let keys = |check: &str, stuck: &str| {
-        format!("{check}\ntest.progress = {WRITE}\ntest.finally = {WRITE}\n{STORE}environment.STUCK = '{stuck}'")
+        format!(
+            "{check}\ntest.progress = {WRITE}\ntest.finally = {WRITE}\n{STORE}environment.STUCK = '{stuck}'"
+        )
     };
     run(&dir, &keys("", "db-1")).exits(0);
     has(&run(&dir, &keys("check.redundancy = true", "none")).exits(0).out, &["redundancy"]);
@@ -36,7 +38,10 @@ fn redundancy_takes_the_writes_of_clients_as_progress() {
         \tfor host in sys.argv[1:]: socket.create_connection((host, 7)).recv(1)\n\
         \tprint(json.dumps({'type': 'ok'}), flush=True)";
     dir.write("client.py", client);
-    dir.write("node.py", "import socket\ns = socket.create_server(('', 7))\nwhile True: s.accept()[0].send(b'1')");
+    dir.write(
+        "node.py",
+        "import socket\ns = socket.create_server(('', 7))\nwhile True: s.accept()[0].send(b'1')",
+    );
     let keys = |hosts: &str| {
         format!(
             "check.redundancy = true\nworkload = [{{ rate = 1.0, mix.put = 1, timeout = '1s' }}]\n\

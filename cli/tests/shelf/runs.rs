@@ -58,3 +58,26 @@ fn replay_shrinks_and_finds_its_version_on_another_shelf() {
     has(&output, &["A node stopped by itself"]);
     assert!(!output.contains("is missing"), "{output}");
 }
+
+#[test]
+fn find_installs_the_affected_version_and_passes_over_other_failures() {
+    let Some(user) = User::new("find") else { return };
+    let trophy = "[[trophy]]\nname = 'toy-1'\nbreaks = 'it stops'\naffected = '1.0'\nfixed = '2.0'\n\
+                  known = { signature = 'node-stopped', output = 'toy=1.0' }";
+    user.0.write("own/systems/toy.toml", format!("{}{trophy}", super::TOY));
+    // The first row fails in each run, and a broad entry fits both.
+    let scenario = "name = 'toy'\nbudget.time = '1s'\ncluster = { nodes = 1, shelf = 'toy', command = 'toy' }\n\
+                    row = [{ name = 'other', set.cluster.command = 'shelf-toy' }, { name = 'plain' }]\n\
+                    known = [{ row = 'plain', reason = 'All stops.', signature = 'node-stopped' }]";
+    user.0.write("own/toy.toml", scenario);
+    has(&user.line("shelf --from own find").exits(0).out, &["toy-1", "toy 1.0: it stops"]);
+    has(&user.line("shelf --from own find toy-2").exits(2).err, &["did you mean `toy-1`?"]);
+    assert_eq!(user.0.read("calls"), "");
+
+    let found = user.line("shelf --from own find toy-1 --json").exits(1).json();
+    assert_eq!(found["findings"][0]["scenario"], "toy/plain");
+    let replay = found["findings"][0]["replay"].as_str().expect("the replay should be saved");
+    has(&user.line(&format!("replay {replay} --allow-commands")).exits(1).out, &["conda's toy=1.0"]);
+    // No run of the fixed version passes, so that search is inconclusive.
+    has(&user.line("shelf --from own find toy-1 --fixed --for 1s").exits(3).out, &["other failures"]);
+}

@@ -13,6 +13,7 @@ mod layout;
 mod recipe;
 mod release;
 mod system;
+mod trophy;
 
 pub use catalogue::{Catalogue, PYTHON_DRIVERS};
 pub use error::ShelfError;
@@ -20,4 +21,5 @@ pub use install::{Installer, Progress};
 pub use layout::{Installation, Shelf};
 pub use recipe::Recipe;
 pub use release::Release;
-pub use system::{Package, Registry, System, Trophy};
+pub use system::{Package, Registry, System};
+pub use trophy::{ListedTrophy, Origin, Trophy};

@@ -5,6 +5,8 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
+use crate::trophy::Trophy;
+
 /// A system of the catalogue.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -21,6 +23,9 @@ pub struct System {
     /// Its bugs.
     #[serde(default, rename = "trophy")]
     pub trophies: Vec<Trophy>,
+    /// The numbers of the versions that have names, such as Debian's releases, when the trophies were found.
+    #[serde(default)]
+    pub(crate) numbers: BTreeMap<String, String>,
     /// Short for `package.programs`.
     #[serde(default)]
     programs: Vec<String>,
@@ -86,29 +91,6 @@ struct Variant {
     /// Each replaces the system's entry of the same name.
     #[serde(default)]
     needs: Vec<Package>,
-}
-
-/// A bug by the rules of `docs/results/shelf.md`, and the search that finds it.
-#[derive(Clone, Debug, Deserialize)]
-#[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct Trophy {
-    /// Its name in `docs/results/trophies.md`.
-    pub name: String,
-    /// The scenario below `real/`, if it differs from the system's name.
-    pub scenario: Option<String>,
-    /// The row that a search takes.
-    pub row: Option<String>,
-    /// The overrides of a search. They choose the configuration, the workload and kinds of faults, but no fault's moment.
-    #[serde(default)]
-    pub set: Vec<String>,
-    /// The version that has it. By default the shelf's.
-    pub affected: Option<String>,
-    /// A version that lacks it.
-    pub fixed: Option<String>,
-    /// Its failures, in the keys of `[[known]]`. By default the scenario's entry with its name. A scenario must not list
-    /// a bug that the shelf's version has fixed, or a relapse would pass.
-    pub known: Option<toml::Table>,
 }
 
 impl System {

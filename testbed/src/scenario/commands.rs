@@ -203,7 +203,10 @@ fn refuse_stray_keys(file: &File, problems: &mut ProblemList) {
     let lists = [&cluster.setup, &cluster.beside].into_iter().flatten().flat_map(|list| list.0.first());
     let names = [&cluster.environment.0, &cluster.files.0].into_iter().flatten().map(|(name, _)| name);
     let texts = lists.chain(names).chain(cluster.node.0.iter().map(|(name, _)| name)).chain(&cluster.install);
-    let texts = texts.chain(&cluster.shelf).chain(&cluster.state).chain(file.operators.0.iter().map(|(name, _)| name));
+    let texts = texts
+        .chain(&cluster.shelf)
+        .chain(&cluster.state)
+        .chain(file.operators.0.iter().map(|(name, _)| name));
     let tables = [
         cluster.client.as_ref().filter(|_| sql::client(cluster).is_none()).map(|it| &it.span),
         cluster.output.as_ref().map(|it| &it.span),

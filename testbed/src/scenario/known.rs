@@ -16,8 +16,8 @@ use timeline::NodeNames;
 use super::decode::{OneOrMany, WithSpan, section};
 use super::diagnostic::{ProblemList, suggest};
 use super::names::{Faults, NameSet, ValidatedName};
-use super::numbered;
 use super::sections::File;
+use super::{Scenario, numbered};
 use crate::plan::{KINDS, Kind};
 use crate::report::{DataLoss, FindingKind, Fired, LossCause, Subjects, Violation};
 
@@ -85,6 +85,7 @@ pub struct KnownFinding {
     pub name: String,
     /// Why it is accepted.
     pub reason: String,
+    /// Without any, it fits every signature.
     signatures: Vec<String>,
     nodes: Option<BTreeSet<NodeId>>,
     output: Option<String>,
@@ -95,6 +96,9 @@ pub struct KnownFinding {
     /// Whether it stands for any failure of a dependency itself.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_of_dependency: bool,
+    /// Whether it is the one that a search [seeks](Scenario::seeking). No later entry accepts its failures.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_sought: bool,
 }
 
 impl KnownFinding {
@@ -104,7 +108,27 @@ impl KnownFinding {
         let signatures = [&violation.signature, violation.short_signature()];
         let fits =
             |it: &&Self| signatures.iter().any(|own| it.matches(own, &violation.subjects, &run.report.fired));
-        known.iter().find(fits)
+        known.iter().find(fits).filter(|it| !it.is_sought)
+    }
+
+    /// An entry that fits every failure.
+    fn of_all(name: String, reason: &str) -> Self {
+        Self {
+            name,
+            reason: reason.to_owned(),
+            signatures: Vec::new(),
+            nodes: None,
+            output: None,
+            situations: BTreeSet::new(),
+            fault: None,
+            loss: None,
+            is_of_dependency: false,
+            is_sought: false,
+        }
+    }
+
+    fn fits_signature(&self, fits: impl Fn(&str) -> bool) -> bool {
+        self.signatures.is_empty() || self.signatures.iter().any(|listed| fits(listed))
     }
 
     /// Whether it accepts a failure together with others that have other causes. `signature` is the short form of `full`.
@@ -126,19 +150,31 @@ impl KnownFinding {
 
     /// Whether it accepts a failed assertion of a Linux program.
     pub fn may_be_assertion(&self) -> bool {
-        self.signatures.iter().any(|signature| starts_with_parts(signature, Violation::PROPERTY))
+        self.fits_signature(|listed| starts_with_parts(listed, Violation::PROPERTY))
     }
 
     /// Whether it fits a violation. `fired` has the faults of that run.
     pub fn matches(&self, signature: &str, subjects: &Subjects, fired: &[Fired]) -> bool {
         let Subjects { nodes: accused, output, situations, losses, .. } = subjects;
         let mut actions = fired.iter().filter_map(|fired| fired.action.as_ref());
-        self.signatures.iter().any(|start| starts_with_parts(signature, start))
+        self.fits_signature(|start| starts_with_parts(signature, start))
             && self.nodes.as_ref().is_none_or(|nodes| !accused.is_empty() && accused.is_subset(nodes))
             && self.output.as_ref().is_none_or(|text| output.iter().any(|line| line.contains(text)))
             && self.situations.is_subset(situations)
             && self.fault.as_ref().is_none_or(|kind| actions.any(|action| counts_as(action.kind, kind)))
             && self.loss.as_ref().is_none_or(|pattern| losses.iter().any(|loss| pattern.matches(loss)))
+    }
+}
+
+impl Scenario {
+    /// The scenario for a search of one bug. Only the failures that fit its entry are findings, and all others are known.
+    #[must_use]
+    pub fn seeking(mut self, bug: &KnownFinding) -> Self {
+        self.known.retain(|known| known.name != bug.name);
+        self.known.insert(0, KnownFinding { is_sought: true, ..bug.clone() });
+        let reason = format!("They do not look like {}.", bug.name);
+        self.known.push(KnownFinding::of_all("other failures".to_owned(), &reason));
+        self
     }
 }
 
@@ -206,6 +242,7 @@ pub(super) fn read(
             fault: given.fault.map(|kind| kind.text.to_owned()),
             loss: given.loss.as_ref().map(LossPattern::of),
             is_of_dependency: false,
+            is_sought: false,
         };
         if let Some(WithSpan { value: OneOrMany(rows), .. }) = &given.rows {
             refuse_unknown_rows(file, rows, problems);
@@ -220,17 +257,12 @@ pub(super) fn read(
 
 /// A dependency that stops or does not come back says nothing about the application.
 pub(super) fn of_dependencies(commands: &CommandSpec) -> Vec<KnownFinding> {
+    let reason = "It stopped, or did not get ready again. That is no finding against the application.";
     let finding = |service: &ServiceSpec| KnownFinding {
-        name: format!("failure of the dependency {}", service.name),
-        reason: "It stopped, or did not get ready again. That is no finding against the application."
-            .to_owned(),
         signatures: ["node-stopped", "not-ready"].map(str::to_owned).into(),
         nodes: commands.nodes_of(&service.name).map(BTreeSet::from_iter),
-        output: None,
-        situations: BTreeSet::new(),
-        fault: None,
-        loss: None,
         is_of_dependency: true,
+        ..KnownFinding::of_all(format!("failure of the dependency {}", service.name), reason)
     };
     commands.services.iter().filter(|service| service.is_dependency).map(finding).collect()
 }
@@ -297,7 +329,6 @@ mod tests {
     use serde_json::json;
 
     use super::*;
-    use crate::scenario::Scenario;
 
     #[test]
     fn loss_must_fit_every_key_of_its_pattern() {

@@ -43,7 +43,8 @@ pub(super) fn check(file: &File, commands: Option<&CommandSpec>, problems: &mut 
         None => ("this applies only to Linux programs", "for a protocol, set `check.liveness.catch-up`"),
         Some(_) if keeps_faults => ("some replicas keep their faults", "leave out `check.liveness.core`"),
         Some(commands)
-            if file.cluster.client.is_none() && commands.test.as_ref().is_none_or(|it| it.progress.is_none()) =>
+            if file.cluster.client.is_none()
+                && commands.test.as_ref().is_none_or(|it| it.progress.is_none()) =>
         {
             ("nothing would show progress", "add `test.progress`, a command that makes one write")
         }

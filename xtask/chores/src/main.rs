@@ -119,9 +119,6 @@ enum Chore {
     /// Install and sweep the real systems that the scenarios of `real/` run.
     #[cfg(target_os = "linux")]
     Shelf(shelf::ShelfArgs),
-    /// Install the versions of real systems that have known bugs, and find each bug from fresh seeds.
-    #[cfg(target_os = "linux")]
-    Trophies(shelf::trophies::TrophyArgs),
     /// Stop a real follower while 300 MB are written, and check that it catches up under load.
     CatchUp,
     /// Upgrade real servers from Seedbed 0.2.0, one node at a time, and read every write back.
@@ -233,8 +230,6 @@ fn main() -> ExitCode {
         Chore::Real(options) => exit_code("real", real::run(root, &options)),
         #[cfg(target_os = "linux")]
         Chore::Shelf(options) => exit_code("shelf", shelf::run(root, &options)),
-        #[cfg(target_os = "linux")]
-        Chore::Trophies(options) => exit_code("trophies", shelf::trophies::run(root, &options)),
         Chore::CatchUp => exit_code("catch-up", catch_up::run(root).map_err(|error| error.to_string())),
         Chore::Upgrade { from } => {
             exit_code("upgrade", upgrade::run(root, from).map(|()| true).map_err(|error| error.to_string()))

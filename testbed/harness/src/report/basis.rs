@@ -232,7 +232,9 @@ impl Basis {
     fn has_finished_check(&self) -> bool {
         use BasisFact::{Agreement, Assertions, Finished, History, Redundancy};
 
-        self.facts.keys().any(|fact| matches!(fact, Finished(_) | History | Assertions | Redundancy | Agreement(_)))
+        self.facts
+            .keys()
+            .any(|fact| matches!(fact, Finished(_) | History | Assertions | Redundancy | Agreement(_)))
     }
 
     fn has_unfinished_test(&self) -> bool {

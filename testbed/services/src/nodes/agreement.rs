@@ -89,7 +89,8 @@ impl Agreement {
         let are_equal = replicas.iter().all(|node| states.get(node) == Some(first));
         if are_equal {
             let name = deployment.expander.set_name(replicas[0]);
-            let fact = if lines.is_empty() { BasisFact::EmptyState(name) } else { BasisFact::Agreement(name) };
+            let fact =
+                if lines.is_empty() { BasisFact::EmptyState(name) } else { BasisFact::Agreement(name) };
             self.facts.borrow_mut().push(fact);
         }
         are_equal
@@ -108,11 +109,13 @@ impl Agreement {
             let name = deployment.expander.set_name(replicas[0]);
             return Ending::Undecided(format!("`state` fails on each replica of {name}: it {why}"));
         };
-        let odd = replicas.iter().find(|node| state(node) != state(usual)).expect("equal replicas have agreed");
+        let odd =
+            replicas.iter().find(|node| state(node) != state(usual)).expect("equal replicas have agreed");
         let (odd, usual) = (*odd, *usual);
         let service = deployment.expander.service(odd);
         let seconds = service.rules.ready_within.as_secs_f64();
-        let statement = sentence!("{odd} did not agree with {usual} within {seconds} s of the load's end", odd, usual);
+        let statement =
+            sentence!("{odd} did not agree with {usual} within {seconds} s of the load's end", odd, usual);
         let mut violation = Violation::stating("agreement", statement).with_nodes([odd]);
         if service.is_named {
             violation = violation.with_shape(&service.name);

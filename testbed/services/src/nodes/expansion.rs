@@ -156,7 +156,9 @@ impl Expander {
 
     /// The name of a node and its peers.
     pub(super) fn set_name(&self, node: NodeId) -> String {
-        self.commands.replica(node).map_or_else(|| "the cluster".to_owned(), |(service, _)| service.name.clone())
+        self.commands
+            .replica(node)
+            .map_or_else(|| "the cluster".to_owned(), |(service, _)| service.name.clone())
     }
 
     /// The host name of each named node, and then its other names.

@@ -163,7 +163,8 @@ impl GuestMachine {
 
     /// Like [`complete`](Self::complete), but returns the lines of the command's standard output.
     pub(crate) async fn output_of(&self, command: &Command, limit: Duration) -> Result<Vec<String>, String> {
-        let process = or_end(&self.deployment, self.address, self.launch_as(command, Visibility::Hidden)).await;
+        let process =
+            or_end(&self.deployment, self.address, self.launch_as(command, Visibility::Hidden)).await;
         process.child.stdin.close();
         let mut lines = Vec::new();
         let mut bytes = 0;

@@ -41,8 +41,15 @@ enum Stage {
     Off,
     Planned,
     /// No replica is paused. The stage takes at least `least`.
-    Together { since: Time, least: Duration },
-    Paused { since: Time, node: NodeId, pause: Injected },
+    Together {
+        since: Time,
+        least: Duration,
+    },
+    Paused {
+        since: Time,
+        node: NodeId,
+        pause: Injected,
+    },
     Passed,
     Skipped(&'static str),
 }
@@ -122,7 +129,10 @@ impl RedundancyCheck {
             return Some(Stage::Skipped("a replica was not ready"));
         }
         let seconds = self.patience.as_secs_f64();
-        let statement = sentence!("no write succeeded within {seconds} s of {since}, although no fault was in force", since);
+        let statement = sentence!(
+            "no write succeeded within {seconds} s of {since}, although no fault was in force",
+            since
+        );
         control.end(Ending::Violation(Violation::stating("liveness", statement).with_shape("progress")));
         None
     }
@@ -142,7 +152,13 @@ impl RedundancyCheck {
         Stage::Paused { since, node, pause }
     }
 
-    fn await_others(&self, since: Time, node: NodeId, pause: Injected, run: &mut CheckedRun<'_>) -> Option<Stage> {
+    fn await_others(
+        &self,
+        since: Time,
+        node: NodeId,
+        pause: Injected,
+        run: &mut CheckedRun<'_>,
+    ) -> Option<Stage> {
         let Deployment { control, expander, lifecycle, .. } = run.deployment;
         let now = control.now();
         if has_progress(run, since) {
@@ -154,8 +170,10 @@ impl RedundancyCheck {
         }
         if now.since(since) >= self.patience {
             let seconds = self.patience.as_secs_f64();
-            let statement =
-                sentence!("no write succeeded in the {seconds} s without {node}, although all others were up", node);
+            let statement = sentence!(
+                "no write succeeded in the {seconds} s without {node}, although all others were up",
+                node
+            );
             let mut violation = Violation::stating("redundancy", statement);
             let service = expander.service(node);
             if service.is_named {

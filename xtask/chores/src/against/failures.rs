@@ -15,14 +15,12 @@ use super::geometric_mean;
 use crate::cores::on_all_cores;
 use crate::process::output;
 use crate::release::{build, program_of};
-use crate::shelf::trophies::{self, Rules};
-use crate::shelf::{Failure, Search, prefer_programs};
+use crate::shelf::{Failure, Search, prefer_programs, trophies};
 
 /// Each example, with a part of its bug's signature.
 const EXAMPLES: [(&str, &str); 3] =
     [("double-payment", "charged twice"), ("paused-lock", "linearizable"), ("lost-job", "a job was lost")];
-const TROPHIES: [(&str, Rules); 3] =
-    [("sqlite-wal-reset", Rules::Ext4), ("etcd-14370", Rules::Ext4), ("redis-10737", Rules::Posix)];
+const TROPHIES: [&str; 3] = ["sqlite-wal-reset", "etcd-14370", "redis-10737"];
 /// The CPU time after which a sweep gives up.
 const SWEEP_MAX: Duration = Duration::from_secs(1200);
 
@@ -133,8 +131,8 @@ fn cases(root: &Path, seedbed: &Path, scratch: &Path) -> io::Result<Vec<Case>> {
         cases.push(Case { name, arguments, programs: "/usr/bin".into(), bug: Bug::Signature(signature) });
     }
     output(Command::new("go").args(["build", "jobs.go"]).current_dir(scratch.join("lost-job")))?;
-    for (name, rules) in TROPHIES {
-        let trophies::Installed { arguments, programs, finding } = trophies::install(root, name, rules)?;
+    for name in TROPHIES {
+        let trophies::Installed { arguments, programs, finding } = trophies::install(root, name)?;
         cases.push(Case { name, arguments, programs, bug: Bug::Trophy(Box::new(finding)) });
     }
     Ok(cases)

@@ -15,6 +15,8 @@ pub(super) fn named(root: &Path, name: &str) -> io::Result<String> {
         "keys" => Ok(keys()),
         "limits" => Ok(limits::table()),
         "options" => options(root),
+        #[cfg(target_os = "linux")]
+        "trophies" => crate::shelf::trophies::table(root),
         _ => Err(io::Error::other(format!("there is no table `{name}`"))),
     }
 }

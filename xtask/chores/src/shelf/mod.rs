@@ -1,8 +1,7 @@
-//! `cargo xtask shelf` sweeps the real systems, and `cargo xtask trophies` finds their bugs.
+//! `cargo xtask shelf` sweeps the real systems.
 //!
-//! Both install from `scenarios/real/` into the user's shelf, as `seedbed shelf install` does.
+//! It installs from `scenarios/real/` into the user's shelf, as `seedbed shelf install` does.
 
-mod findings;
 mod search;
 mod survey;
 pub(crate) mod trophies;
@@ -71,7 +70,6 @@ mod tests {
     use testbed::scenario::Scenario;
     use testbed::sweep::saved::scenario_files;
 
-    use super::findings::Bug;
     use super::*;
 
     /// Each scenario's name, after that of its system.
@@ -85,10 +83,12 @@ mod tests {
     fn catalogue_and_scenarios_agree() {
         let root = crate::root();
         let catalogue = catalogue(root).expect("the catalogue should be readable");
-        for bug in Bug::all(&catalogue).expect("the catalogue should parse") {
-            bug.finding(root).expect(&bug.trophy.name);
-            for release in bug.fixed().into_iter().chain([bug.affected()]) {
-                recipe(&catalogue, &release).expect(&release);
+        for listed in catalogue.trophies().expect("the catalogue should parse") {
+            trophies::finding(root, &listed).expect(&listed.trophy.name);
+            for release in listed.fixed().into_iter().chain([listed.affected()]) {
+                catalogue.recipe(&release).expect(&listed.trophy.name);
+                let number = listed.number_of(&release);
+                assert!(number.contains('.'), "{release} needs its version in the key `numbers`");
             }
         }
         let mut files = Vec::from_iter(listed(&catalogue).iter().map(|(_, name)| scenario_file(root, name)));
@@ -117,12 +117,21 @@ mod tests {
                 assert!(manual.contains(&quoted) || table.contains(&quoted), "the manual lacks {quoted}");
             }
         }
-        let bugs = Bug::all(&catalogue).expect("the catalogue should parse");
-        for Bug { trophy, .. } in &bugs {
-            assert!(table.contains(&format!("`{}`", trophy.name)), "the manual lacks {}", trophy.name);
+        let generated = trophies::table(root).expect("the catalogue should parse");
+        assert!(table.contains(&generated), "the table is outdated: run `cargo xtask manual --write`");
+    }
+
+    #[test]
+    fn readme_counts_the_trophies_without_tuning_or_detector() {
+        let root = crate::root();
+        let readme = fs::read_to_string(root.join("README.md")).expect("the README should be readable");
+        let mut untuned = trophies::all(root).expect("the catalogue should parse");
+        untuned.retain(trophies::is_untuned);
+        let new = untuned.iter().filter(|listed| trophies::is_new(listed)).count();
+        for figure in
+            [format!("[{} published bugs]", untuned.len() - new), format!(" {new} apparently unreported")]
+        {
+            assert!(readme.contains(&figure), "the README lacks `{figure}`");
         }
-        // The first table has the trophies, below its two lines of heading.
-        let lines = table.lines().skip_while(|line| !line.starts_with('|'));
-        assert_eq!(lines.take_while(|line| line.starts_with('|')).count(), bugs.len() + 2);
     }
 }

@@ -1,170 +1,92 @@
-//! `cargo xtask trophies`: finds each bug of `docs/results/trophies.md` from fresh seeds, and tries the version that fixes it.
-//!
-//! A search begins under ext4's rules, and turns to those of POSIX if it finds nothing.
+//! The trophies of the catalogue: their table in the manual, and their searches in benchmarks.
 
 use std::io;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
-use shelf::Installation;
-use testbed::scenario::KnownFinding;
+use shelf::{ListedTrophy, Origin};
+use testbed::scenario::{KnownFinding, Scenario};
 
-use super::findings::Bug;
-use super::search::{Failure, Search};
-use crate::cores::on_all_cores;
+use super::{explained, scenario_file, search};
 
-/// A fixed version gets this many times the CPU time of the find, but at least [`CONTROL_MIN`].
-const CONTROL_FACTOR: u32 = 3;
-const CONTROL_MIN: Duration = Duration::from_secs(20);
-/// A bug shows only under POSIX's rules if ext4's hide it for this many times the CPU time of the find.
-const EXT4_FACTOR: u32 = 5;
-
-#[derive(clap::Args)]
-pub(crate) struct TrophyArgs {
-    /// Only the bugs with one of these in their names; all by default.
-    only: Vec<String>,
-    /// The CPU seconds after which a search gives up.
-    #[arg(long, default_value_t = 1200)]
-    seconds: u64,
-    /// The least CPU seconds under ext4's rules, before a search turns to those of POSIX.
-    #[arg(long, default_value_t = 120)]
-    ext4_seconds: u64,
-}
-
-/// The rules by which a power loss takes data.
-#[derive(Clone, Copy, PartialEq)]
-pub(crate) enum Rules {
-    Ext4,
-    Posix,
-}
-
-impl Rules {
-    fn overrides(self) -> &'static [&'static str] {
-        match self {
-            Self::Ext4 => &["disk.persistence=ext4-ordered"],
-            // Many systems never sync a new file's folder. The loss of those files would hide every other bug.
-            Self::Posix => &["disk.persistence=posix-ordered", "disk.sync-covers-name=true"],
-        }
-    }
-}
-
-/// A bug, and the versions that have it and that lack it.
-struct Trial {
-    bug: Bug,
-    finding: KnownFinding,
-    affected: Installation,
-    fixed: Option<Installation>,
-}
-
-/// All that a sweep for one bug needs.
+/// All that a sweep for one bug needs. An older Seedbed has no `shelf find`.
 pub(crate) struct Installed {
     pub(crate) arguments: Vec<String>,
     pub(crate) programs: PathBuf,
     pub(crate) finding: KnownFinding,
 }
 
+pub(super) fn all(root: &Path) -> io::Result<Vec<ListedTrophy>> {
+    super::catalogue(root)?.trophies().map_err(explained)
+}
+
 /// Installs the version that has the bug with this name.
-pub(crate) fn install(root: &Path, name: &str, rules: Rules) -> io::Result<Installed> {
-    let catalogue = super::catalogue(root)?;
-    let bug = Bug::all(&catalogue)?.into_iter().find(|it| it.trophy.name == name);
-    let bug = bug.ok_or_else(|| io::Error::other(format!("no bug is called {name}")))?;
+pub(crate) fn install(root: &Path, name: &str) -> io::Result<Installed> {
+    let listed = all(root)?.into_iter().find(|it| it.trophy.name == name);
+    let listed = listed.ok_or_else(|| io::Error::other(format!("no trophy is called {name}")))?;
+    let mut overrides = listed.overrides();
+    // A sweep neither stops at a known finding, nor saves its replay.
+    overrides.push("known=[]".to_owned());
     Ok(Installed {
-        arguments: bug.arguments(rules.overrides(), None),
-        programs: super::install(&catalogue, &bug.affected())?.programs(),
-        finding: bug.finding(root)?,
+        arguments: search::arguments(listed.scenario(), listed.trophy.row.as_deref(), &overrides),
+        programs: super::install(&super::catalogue(root)?, &listed.affected().to_string())?.programs(),
+        finding: finding(root, &listed)?,
     })
 }
 
-/// Returns whether each bug was found, and none in its fixed version.
-pub(crate) fn run(root: &Path, options: &TrophyArgs) -> io::Result<bool> {
-    let catalogue = super::catalogue(root)?;
-    let is_chosen =
-        |it: &Bug| options.only.is_empty() || options.only.iter().any(|part| it.trophy.name.contains(part));
-    let mut trials = Vec::new();
-    for bug in Bug::all(&catalogue)?.into_iter().filter(is_chosen) {
-        trials.push(Trial {
-            finding: bug.finding(root)?,
-            affected: super::install(&catalogue, &bug.affected())?,
-            fixed: bug.fixed().map(|release| super::install(&catalogue, &release)).transpose()?,
-            bug,
-        });
-    }
-    if trials.is_empty() {
-        return Err(io::Error::other("no bug has such a name; docs/results/trophies.md lists them"));
-    }
-    let seedbed = crate::release::build(root)?;
-    let results = on_all_cores(&trials, |trial| trial.run(root, &seedbed, options))?;
-    let count = |rules| results.iter().filter(|result| **result == rules).count();
-    println!(
-        "{} under ext4's rules, {} only under POSIX's, {} not confirmed",
-        count(Some(Rules::Ext4)),
-        count(Some(Rules::Posix)),
-        count(None)
-    );
-    Ok(count(None) == 0)
+/// The entry that tells a trophy's failures from others.
+pub(super) fn finding(root: &Path, listed: &ListedTrophy) -> io::Result<KnownFinding> {
+    let file = scenario_file(root, listed.scenario());
+    let mut rows = Scenario::load_all(&file, &listed.overrides_with_entry()).map_err(io::Error::other)?;
+    rows.retain(|row| listed.trophy.row.is_none() || row.source().row == listed.trophy.row);
+    let name = &listed.trophy.name;
+    let finding = rows.iter().flat_map(Scenario::known_findings).find(|it| it.name == *name);
+    finding
+        .cloned()
+        .ok_or_else(|| io::Error::other(format!("{} has no known finding `{name}`", file.display())))
 }
 
-impl Trial {
-    /// Returns the rules under which the bug shows. `None` if it does not, or if the fixed version does not pass.
-    fn run(&self, root: &Path, seedbed: &Path, options: &TrophyArgs) -> io::Result<Option<Rules>> {
-        let name = &self.bug.trophy.name;
-        let start = |version: &Installation, rules: Rules| {
-            Search::new(root, seedbed, self.bug.arguments(rules.overrides(), Some(version)), name)
-        };
-        let mut ext4 = start(&self.affected, Rules::Ext4);
-        let mut posix = start(&self.affected, Rules::Posix);
-        let Some((rules, failure)) = self.find(&mut ext4, &mut posix, options)? else {
-            println!("{name}: NOT FOUND\n  under ext4's rules in {ext4}\n  under POSIX's in {posix}");
-            return Ok(None);
-        };
-        let (cpu, how) = match rules {
-            Rules::Ext4 => (ext4.cpu, format!("under ext4's rules in {ext4}")),
-            Rules::Posix => {
-                (posix.cpu, format!("only under POSIX's rules in {posix}\n  not under ext4's in {ext4}"))
-            }
-        };
-        let mut lines = format!("{name}: found {how}\n  {}", failure.replay.display());
-        let mut is_fixed = true;
-        if let Some(version) = &self.fixed {
-            let mut fixed = start(version, rules);
-            let failure = self.first_match(&mut fixed, CONTROL_MIN.max(CONTROL_FACTOR * cpu))?;
-            is_fixed = failure.is_none() && fixed.passed > 0;
-            lines += &match failure {
-                Some(failure) => format!("\n  THE FIXED VERSION HAS IT TOO: {}", failure.replay.display()),
-                None => format!("\n  the fixed version lacks it in {fixed}, and passes {}", fixed.passed),
-            };
-        }
-        println!("{lines}");
-        Ok(is_fixed.then_some(rules))
-    }
+pub(super) fn is_untuned(listed: &ListedTrophy) -> bool {
+    !listed.is_tuned() && !listed.trophy.has_detector
+}
 
-    fn find(
-        &self,
-        ext4: &mut Search,
-        posix: &mut Search,
-        options: &TrophyArgs,
-    ) -> io::Result<Option<(Rules, Failure)>> {
-        let budget = Duration::from_secs(options.seconds);
-        if let Some(failure) =
-            self.first_match(ext4, budget.min(Duration::from_secs(options.ext4_seconds)))?
-        {
-            return Ok(Some((Rules::Ext4, failure)));
-        }
-        let under_posix = self.first_match(posix, budget)?;
-        // The first search may have been too short for a bug that is rare under any rules.
-        let mut ext4_budget = budget.min(EXT4_FACTOR * posix.cpu);
-        if let Some(failure) = &under_posix {
-            // A bug that does not depend on the rules mostly shows with the same seed under both.
-            ext4.next_seed = failure.run.spec.seed.0;
-            ext4_budget = ext4_budget.max(ext4.cpu + posix.cpu);
-        }
-        Ok(match self.first_match(ext4, ext4_budget)? {
-            Some(failure) => Some((Rules::Ext4, failure)),
-            None => under_posix.map(|failure| (Rules::Posix, failure)),
-        })
-    }
+pub(super) fn is_new(listed: &ListedTrophy) -> bool {
+    matches!(listed.trophy.origin, Origin::New | Origin::PerhapsNew)
+}
 
-    fn first_match(&self, search: &mut Search, budget: Duration) -> io::Result<Option<Failure>> {
-        search.first(budget, |failure| failure.run.shows(&self.finding))
+/// The table of `docs/results/trophies.md`, with the new bugs first.
+pub(crate) fn table(root: &Path) -> io::Result<String> {
+    let mut all = all(root)?;
+    all.sort_by_key(|listed| (!is_new(listed), listed.trophy.name.clone()));
+    let untuned = all.iter().filter(|listed| is_untuned(listed)).count();
+    let mut text =
+        format!("Of these {} trophies, {untuned} need neither tuning nor a detector.\n\n", all.len());
+    text += "| Trophy | Version | What breaks | Needs | CPU seconds |\n|---|---|---|---|---|\n";
+    text.extend(all.iter().map(row));
+    Ok(text)
+}
+
+fn row(listed: &ListedTrophy) -> String {
+    let trophy = &listed.trophy;
+    let link = trophy.report.clone().unwrap_or_else(|| format!("findings/{}.md", trophy.name));
+    let origin = match trophy.origin {
+        Origin::New => ", new",
+        Origin::PerhapsNew => ", perhaps new",
+        Origin::Search => ", unread",
+        _ => "",
+    };
+    let mut versions = listed.number_of(&listed.affected()).to_owned();
+    if let Some(fixed) = listed.fixed() {
+        versions += &format!(" ({})", listed.number_of(&fixed));
     }
+    let needs = match (listed.is_tuned(), trophy.has_detector) {
+        (false, false) => "neither",
+        (true, false) => "tuning",
+        (false, true) => "detector",
+        (true, true) => "both",
+    };
+    let seconds = trophy.seconds.map_or("–".to_owned(), |seconds| seconds.to_string());
+    format!(
+        "| [`{}`]({link}){origin} | {versions} | {} | {needs} | {seconds} |\n",
+        trophy.name, trophy.breaks
+    )
 }
