@@ -68,6 +68,7 @@ impl Transaction {
             }
             match self.prewrite(mode, &mutations, &primary, &keys).await {
                 Ok(least) if mode.shards_choose() => {
+                    self.database.has_lost_locks.set(false);
                     self.commit_in_background(keys, least);
                     Ok(())
                 }
@@ -140,11 +141,13 @@ impl Transaction {
 
     /// The life of a new lock, in microseconds.
     ///
-    /// It grows with the age of a slow transaction. Otherwise the clients of an overloaded store would keep rolling each
-    /// other back.
+    /// After a client has lost its locks, it grows with the transaction's age. Otherwise the clients of an overloaded store
+    /// would keep rolling each other back. Age alone proves no overload: it may come from an outage, and the locks of a
+    /// client that dies would then hold up the recovery.
     pub(crate) fn ttl(&self) -> u64 {
         let least = self.database.options.lock_ttl;
-        let age = self.database.now().since(self.began);
+        let is_slow = self.database.has_lost_locks.get();
+        let age = if is_slow { self.database.now().since(self.began) } else { Duration::ZERO };
         let ttl = age.clamp(least, least.saturating_mul(TTL_FACTOR_MAX));
         u64::try_from(ttl.as_micros()).unwrap_or(u64::MAX)
     }
@@ -199,7 +202,7 @@ impl Transaction {
                             self.database.env.observe(Event::Conflict);
                             return Err(Error::Conflict);
                         }
-                        Ret::RolledBack => return Err(Error::Conflict),
+                        Ret::RolledBack => return Err(self.database.loss_of_locks()),
                         // Another client has already resolved this transaction as committed.
                         Ret::Committed { commit } => least = least.max(commit),
                         other => unreachable!("unexpected answer to Prewrite: {other}"),
@@ -218,7 +221,7 @@ impl Transaction {
         match self.database.ask(primary, op, self.until).await? {
             Ret::Done => Ok(()),
             // The lock had expired, and another client rolled it back.
-            Ret::NotFound => Err(Error::Conflict),
+            Ret::NotFound => Err(self.database.loss_of_locks()),
             other => unreachable!("unexpected answer to Heartbeat: {other}"),
         }
     }
@@ -259,7 +262,7 @@ impl Transaction {
                     commit = self.database.timestamp(until).await.map_err(|RequestTimeout| Error::Unknown)?;
                     assert!(commit >= min_commit, "a fresh timestamp must be at least the lock's min_commit");
                 }
-                Ok(Ret::RolledBack) => return self.abort(keys, Error::Conflict),
+                Ok(Ret::RolledBack) => return self.abort(keys, self.database.loss_of_locks()),
                 Ok(Ret::NotFound) => {
                     self.database.env.observe(Event::PrimaryForgotten { primary, start });
                     return Err(Error::Unknown);
@@ -268,6 +271,7 @@ impl Transaction {
                 Err(RequestTimeout) => return Err(Error::Unknown),
             }
         }
+        self.database.has_lost_locks.set(false);
         // The primary is committed, so the transaction succeeds even if the client disappears here.
         if self.leave_if_due().is_ok() {
             self.commit_in_background(others, commit);

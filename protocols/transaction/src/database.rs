@@ -1,6 +1,6 @@
 //! A client's view of the store: one key space and a timestamp oracle.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 use std::rc::Rc;
@@ -33,6 +33,8 @@ pub struct Database {
     /// The map of regions as it was when this client last asked, in key order.
     regions: Rc<RefCell<Vec<Region>>>,
     pub(crate) ended: Rc<RefCell<EndedTransactions>>,
+    /// Whether another client has rolled a transaction of this one back, since this one's last commit with locks.
+    pub(crate) has_lost_locks: Rc<Cell<bool>>,
 }
 
 /// The answer for each subset of a request's keys.
@@ -51,7 +53,7 @@ impl Database {
             regions.push(Region { span: Span::all(), version: 0, group: SCHEDULER, moving_from: None });
         }
         let regions = Rc::new(RefCell::new(bugs::initial_regions(options.bugs, regions)));
-        Self { env, link, options, regions, ended: Rc::default() }
+        Self { env, link, options, regions, ended: Rc::default(), has_lost_locks: Rc::default() }
     }
 
     /// Another handle on the store, whose transactions have this isolation level.

@@ -8,7 +8,7 @@ use protocols::percolator::{LockInfo, RangeOp, Region, Ret, ShardOp, StoreOp, Ti
 
 use crate::database::Database;
 use crate::environment::Event;
-use crate::error::RequestTimeout;
+use crate::error::{Error, RequestTimeout};
 
 /// How long to wait for a transaction that is alive, in milliseconds.
 const LOCKED_MS: RangeInclusive<u64> = 5..=40;
@@ -36,6 +36,12 @@ impl EndedTransactions {
 }
 
 impl Database {
+    /// The error of a transaction whose locks have expired, and which another client has rolled back.
+    pub(crate) fn loss_of_locks(&self) -> Error {
+        self.has_lost_locks.set(true);
+        Error::Conflict
+    }
+
     /// Resolves a lock if its transaction has ended, and pauses otherwise.
     pub(crate) async fn wait_for(&self, lock: LockInfo, until: Time) -> Result<(), RequestTimeout> {
         if !self.resolve_if_ended(lock, until).await? {

@@ -13,8 +13,8 @@ pub struct Options {
     pub mode: CommitMode,
     /// The isolation level.
     pub isolation: Isolation,
-    /// How long the locks of a silent client block others. A slow transaction's locks last for its age, up to ten times
-    /// as long.
+    /// How long the locks of a silent client block others. After a client has lost its locks, its next ones last for
+    /// their transaction's age, up to ten times as long.
     pub lock_ttl: Duration,
     /// The most pairs that one request of a scan returns. It also bounds the memory of garbage collection.
     pub scan_page: NonZeroU32,

@@ -281,7 +281,7 @@ impl Transaction {
                             self.database.env.observe(Event::Conflict);
                             self.snapshot = self.snapshot.max(self.database.timestamp(until).await?);
                         }
-                        Ret::RolledBack => return Err(Error::Conflict),
+                        Ret::RolledBack => return Err(self.database.loss_of_locks()),
                         other => unreachable!("unexpected answer to Acquire: {other}"),
                     }
                     left.extend(keys);

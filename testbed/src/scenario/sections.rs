@@ -208,7 +208,7 @@ section! {
         "commit" commit: RandomizableField<CommitMode> = "optimistic",
         /// The isolation level. Either `snapshot` or `serializable`. SQL clients can also ask for `read-committed`.
         "isolation" isolation: WithSpan<RandomizableField<Isolation>> = "snapshot",
-        /// Time until a lock expires. A slow transaction's locks last for its age, up to ten times as long.
+        /// Time until a lock expires. After a client has lost its locks, its next ones last up to ten times as long.
         "lock-ttl" lock_ttl: RandomizableField<Duration> = "500ms",
         /// Mean interval between region splits or moves. Off by default.
         "move-every" move_every: Option<WithSpan<RandomizableField<Duration>>>,
