@@ -84,7 +84,7 @@ func (m *machine) Restore(source io.ReadCloser) error {
 	} else {
 		m.repeats = 0
 	}
-	if m.repeats == repeatsMax {
+	if m.repeats >= repeatsMax {
 		log.Printf("the same snapshot arrives again and again, and the log %s its last entry", m.compareLog())
 	}
 	m.state = restored
