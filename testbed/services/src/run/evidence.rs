@@ -212,6 +212,10 @@ impl Evidence {
     fn reason_for_silence(&self, records: &Records) -> String {
         let uses_pipes = self.protocol.is_some_and(|protocol| !protocol.has_port());
         let why = match (&records.last_failure, self.protocol) {
+            // That is the failure of `test.progress`, which may have talked to any service.
+            (Some(failure), None) if self.deployment.lifecycle.is_checking_redundancy.get() => {
+                return failure.clone();
+            }
             (Some(failure), _) => failure,
             (None, _) if uses_pipes => return "every one timed out; is each answer flushed?".to_owned(),
             (None, Some(_)) => "every one timed out",
