@@ -30,3 +30,10 @@ class Guarantee:
     def report(self, **fields: object) -> None:
         record = {"id": self.name, "assert_type": "always", "must_hit": True, **fields}
         os.write(RECORDS, json.dumps({"antithesis_assert": record}).encode() + b"\n")
+
+
+class Situation(Guarantee):
+    """A sweep is inconclusive if no check of it is ever true. A false one fails no run."""
+
+    def report(self, **fields: object) -> None:
+        super().report(assert_type="sometimes", **fields)

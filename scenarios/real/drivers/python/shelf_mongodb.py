@@ -1,4 +1,4 @@
-"""A client of a MongoDB replica set, with transactions on lists. Usage: `WRITE_CONCERN ADDRESS...`."""
+"""A client of a replica set or a router, with transactions on lists. Usage: `WRITE_CONCERN ADDRESS...`."""
 
 import sys
 from collections.abc import Iterator
@@ -16,7 +16,6 @@ TIMEOUT_MS = 1000
 # The driver finds the primary itself.
 CLIENT = MongoClient(
     ADDRESSES,
-    replicaSet="shelf",
     serverSelectionTimeoutMS=TIMEOUT_MS,
     connectTimeoutMS=TIMEOUT_MS,
     socketTimeoutMS=TIMEOUT_MS,
