@@ -1,6 +1,7 @@
 """Writes, compacts and watches. The guarantees are those of etcd's manual, "etcd API guarantees"."""
 
 import math
+import os
 import random
 import time
 from itertools import groupby
@@ -28,6 +29,7 @@ REST_SECONDS = 4
 COMPACTS = random.random() < 0.5
 ASKS_FOR_PROGRESS = random.random() < 0.3
 WATCHES_THE_FUTURE = random.random() < 0.5
+COMPACTS_ITSELF = os.environ.get("ETCD_AUTO_COMPACTION_RETENTION", "0") != "0"
 
 
 class Ledger:
@@ -37,7 +39,16 @@ class Ledger:
         self.latest = FIRST_REVISION - 1
         self.last_outage = -math.inf
         self.compactions: set[int] = set()
+        self.compacted = 0
         self.events: dict[int, list[Any]] = {}
+
+    def compact(self, member: str, revision: int, physical: bool = False) -> None:
+        self.compactions.add(revision)
+        ask(member, "kv/compaction", revision=revision, physical=physical)
+        self.compacted = max(self.compacted, revision)
+
+    def may_lack(self, revision: int) -> bool:
+        return COMPACTS_ITSELF or revision < max(self.compactions, default=0)
 
 
 def write(member: str, ledger: Ledger) -> None:
@@ -53,8 +64,7 @@ def write(member: str, ledger: Ledger) -> None:
     GROWING.check(revision > before, member=member, revision=revision, before=before)
     ledger.latest = max(ledger.latest, revision)
     if COMPACTS and time.monotonic() > ledger.last_outage + REST_SECONDS and random.random() < 0.5:
-        ledger.compactions.add(revision)
-        ask(member, "kv/compaction", revision=revision)
+        ledger.compact(member, revision)
 
 
 class Watch:
@@ -69,6 +79,7 @@ class Watch:
             starts.append(ledger.latest + random.randrange(50))
         self.start = max(FIRST_REVISION, random.choice(starts))
         self.expected = self.start
+        self.canceled = False
 
     def follow(self, seconds: float) -> None:
         creation = ALL_KEYS | {"start_revision": self.start, "progress_notify": ASKS_FOR_PROGRESS}
@@ -78,6 +89,7 @@ class Watch:
         end = time.monotonic() + seconds
         for answer in stream(self.member, "watch", requests, seconds):
             if "canceled" in answer:
+                self.canceled = True
                 return
             if "events" in answer:
                 self.check_events(answer["events"])
