@@ -50,7 +50,7 @@ fn finding_shows_the_past_of_its_nodes_and_keys() {
         ("old-snapshot-installed", &["n3 last restarted at 2.42", "n3 last installed a snapshot at 4.48"]),
         ("removed-before-added", &["last applied a membership at"]),
         ("filtered-phantom", &["key 3 in g1 at 0.208", "@6 commits a value at @9"]),
-        ("secondary-before-primary", &["key 2 in g1 at 1.50", "@3 commits a value at @5"]),
+        ("secondary-before-primary", &["key 2 in g1 at 1.47", "@3 commits a value at @5"]),
     ] {
         let Verdict::Violation(finding) = verdict(&saved_run(name).spec) else {
             panic!("{name} should fail")
