@@ -66,7 +66,7 @@ pub(super) fn check(
     }
     check_staleness(file, problems);
     check_service(file, problems);
-    super::redundancy::check(file, commands, problems);
+    super::check_keys::check_redundancy(file, commands, problems);
     at_least(&file.cluster.nodes, 1, "a cluster has at least one node", problems);
     let needs_clients = commands.is_none() || file.cluster.client.is_some();
     at_least(&file.cluster.clients, needs_clients.into(), "a run needs at least one client", problems);

@@ -21,6 +21,7 @@
 
 pub(crate) mod calls;
 mod check;
+mod check_keys;
 mod commands;
 mod comparison;
 mod condition;
@@ -48,7 +49,6 @@ mod own_test;
 mod parameters;
 pub(crate) mod places;
 pub(crate) mod preload;
-mod redundancy;
 mod reference;
 mod rows;
 pub(crate) mod scalar;
