@@ -49,7 +49,8 @@ def perform(store: Store, name: str, key: bytes, argument: str | list[str] | Non
 
 
 def serve(store: Store) -> None:
-    store.write([(b"~opened", b"yes")])
+    # A store may skip the sync for a value that it already has.
+    store.write([(b"~opened", os.urandom(8))])
     errors = 0
     for line in sys.stdin:
         request = json.loads(line)

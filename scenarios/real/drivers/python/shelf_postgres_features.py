@@ -14,12 +14,13 @@ from threading import Thread
 
 import postgres_copies as copies
 import postgres_upkeep as upkeep
+from guarantees import Situation
 from guarantees import Guarantee
 from postgres_models import ITEMS, REBUILT
 from postgres_queries import compare_plans, notify
 from postgres_rules import RULES
 from postgres_session import Session
-from postgres_swarm import FEATURES, LAYOUT, LEAVES, RULE_NAMES, SQL, USED_INDEXES, Situation, chosen, reach
+from postgres_swarm import FEATURES, LAYOUT, LEAVES, RULE_NAMES, SQL, USED_INDEXES, chosen, reach
 from postgres_wire import ServerError
 
 Step = Callable[[Session], None]
