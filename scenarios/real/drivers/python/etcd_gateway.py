@@ -27,6 +27,10 @@ class ErrorAnswer(OSError):
         return self.args[0].get("code") in (3, 5, 11)
 
 
+class UnknownPath(OSError):
+    """The release lacks this request."""
+
+
 def log_in(member: str, user: str) -> str:
     name, password = user.split(":")
     answer = next(stream(member, "auth/authenticate", [{"name": name, "password": password}], 0.5, ""))
@@ -43,6 +47,8 @@ def stream(member: str, path: str, requests: list[object], timeout: float, user:
         with closing(HTTPConnection(member, 2379, timeout)) as connection:
             connection.request("POST", f"/v3/{path}", "".join(map(json.dumps, requests)), headers)
             for line in connection.getresponse():
+                if line == b"Not Found\n":
+                    raise UnknownPath(path)
                 answer = json.loads(line)
                 if "error" in answer or "code" in answer:
                     # A member forgets its tokens in a restart.

@@ -6,7 +6,7 @@ import time
 from contextlib import suppress
 from typing import Any
 
-from etcd_gateway import ALL_KEYS, ask, encoded, revision_of
+from etcd_gateway import ALL_KEYS, UnknownPath, ask, encoded, revision_of
 from etcd_owners import LONG_SECONDS
 from etcd_upkeep import SOUND
 from guarantees import Guarantee
@@ -24,9 +24,12 @@ PATIENCE_SECONDS = 20
 def insist(member: str, path: str, **request: object) -> Any:
     """Seedbed reports a member that never answers as a timeout of this command."""
     while True:
-        with suppress(OSError):
+        try:
             return ask(member, path, 1, **request)
-        time.sleep(0.2)
+        except UnknownPath:
+            return {}
+        except OSError:
+            time.sleep(0.2)
 
 
 def read_all(member: str) -> Any:
