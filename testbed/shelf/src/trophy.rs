@@ -26,7 +26,7 @@ pub struct Trophy {
     pub scenario: Option<String>,
     /// The row that a search takes. By default it takes all.
     pub row: Option<String>,
-    /// The overrides that choose a program or its mode. They are no tuning.
+    /// The overrides that choose a program or its mode, or switch a detector on. They are no tuning.
     #[serde(default)]
     pub mode: Vec<String>,
     /// The overrides that tune the workload or the faults. They choose no fault's moment.
@@ -57,7 +57,7 @@ pub enum Origin {
     /// Its report was read before it was found.
     #[default]
     Report,
-    /// It was found first, and its report afterwards.
+    /// The scenario that found it was written without its report.
     Search,
     /// No report is known.
     New,

@@ -71,7 +71,7 @@ fn row(listed: &ListedTrophy) -> String {
     let origin = match trophy.origin {
         Origin::New => ", new",
         Origin::PerhapsNew => ", perhaps new",
-        Origin::Search => ", unread",
+        Origin::Search => " †",
         _ => "",
     };
     let mut versions = listed.number_of(&listed.affected()).to_owned();
