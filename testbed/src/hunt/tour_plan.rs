@@ -9,7 +9,9 @@ use serde::{Deserialize, Serialize};
 use super::blow::BlowPlanner;
 use super::itinerary::Itinerary;
 use super::tour::Tour;
+use crate::plan::{is_of_swarm, origin};
 use crate::scenario::fault::SwarmSpec;
+use crate::spec::ScheduleEntry;
 
 #[derive(Clone, Serialize, Deserialize)]
 pub(super) struct TourPlan {
@@ -25,8 +27,20 @@ pub(super) struct TourPlan {
 
 impl TourPlan {
     pub(super) fn tour(&self) -> Tour {
-        let planner = BlowPlanner::new(&self.swarm, self.spec.clone(), self.stateless.clone());
+        let mut planner = BlowPlanner::new(&self.swarm, self.spec.clone(), self.stateless.clone());
+        // The commands are work of the system. Without them, no tour would meet a compaction or a change of members.
+        for entry in self.spec.schedule.iter().filter(|entry| self.is_command_of_operator(entry)) {
+            planner.add(entry.clone());
+        }
+        planner.spec.sort_schedule();
         Tour::new(planner, self.itinerary.clone(), self.from, self.draws.stream())
+    }
+
+    /// Whether the swarm runs a command of the operator with this entry, after the head start.
+    fn is_command_of_operator(&self, entry: &ScheduleEntry) -> bool {
+        let Some(fault) = entry.fault().filter(|fault| is_of_swarm(fault)) else { return false };
+        let details = self.spec.fault_details.get(origin(&fault.name));
+        details.is_some_and(|details| details.operator.is_some()) && entry.time() >= Some(self.from)
     }
 }
 
