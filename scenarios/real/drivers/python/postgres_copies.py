@@ -56,6 +56,8 @@ def audit(db: Session, models: list[Model], copy_name: str = "") -> None:
 def restore(db: Session) -> None:
     if "dump" in PERIODS:
         db.run("CREATE DATABASE restored TEMPLATE template0")
+        # The set-up makes this extension in single-user mode. An old `pg_dump` then takes it for a built-in one.
+        Session("dump", "restored", timeout=30).run("CREATE EXTENSION bloom")
         # A dump may describe an index badly that was dropped meanwhile. Its rows must still be right.
         call(f"psql {SERVER} --quiet --set ON_ERROR_STOP={'changes' not in FEATURES} --file /tmp/dump restored")
         audit(Session("dump", "restored", timeout=30), ITEMS, "dump")

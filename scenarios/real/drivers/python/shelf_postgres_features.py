@@ -14,8 +14,7 @@ from threading import Thread
 
 import postgres_copies as copies
 import postgres_upkeep as upkeep
-from guarantees import Situation
-from guarantees import Guarantee
+from guarantees import Guarantee, Situation
 from postgres_models import ITEMS, REBUILT
 from postgres_queries import compare_plans, notify
 from postgres_rules import RULES
