@@ -129,9 +129,15 @@ fn shell_sees_the_virtual_environment() {
 fn scenario_without_checks_says_so() {
     let Some(dir) = scenario("no-client", "") else { return };
     let cluster = "[cluster]\nnodes = 2\ncommand = 'sh a.sh {id}'";
-    dir.write("a.sh", r#"echo '{"seedbed": "publish", "state": '$(($1 / ${PARTS:-9}))'}'; sleep 99"#);
+    dir.write(
+        "a.sh",
+        r#"echo '{"seedbed": "publish", "state": '$(($1 / ${PARTS:-9}))'}'; echo "$1 rests"; sleep 99"#,
+    );
     has(&run(&dir, cluster).exits(0).out, &["only exits were checked"]);
     let converging = format!("{cluster}\noutput.converges = true");
     assert!(!run(&dir, &converging).exits(0).out.contains("warning"));
-    has(&run(&dir, &format!("{converging}\nenvironment.PARTS = '2'")).exits(1).out, &["eventually"]);
+    has(
+        &run(&dir, &format!("{converging}\nenvironment.PARTS = '2'")).exits(1).out,
+        &["eventually", "1 rests", "2 rests"],
+    );
 }

@@ -102,9 +102,11 @@ impl Evidence {
             (FindingKind::Liveness, _) => {
                 violation.add(format!("the last failure: {}", self.reason_for_silence(records)));
                 violation.subjects.output.extend(records.last_failure.clone());
-                for node in &self.served {
-                    output.add_last_lines((*node).into(), &mut violation);
-                }
+                self.add_output_of_served(&mut violation);
+            }
+            // States that differ accuse no node, so the cause may be in the output of any.
+            (FindingKind::Convergence, _) if violation.subjects.nodes.is_empty() => {
+                self.add_output_of_served(&mut violation)
             }
             _ => {}
         }
@@ -141,6 +143,12 @@ impl Evidence {
             }
         });
         violation
+    }
+
+    fn add_output_of_served(&self, violation: &mut Violation) {
+        for node in &self.served {
+            self.deployment.output.add_last_lines((*node).into(), violation);
+        }
     }
 
     /// Completes the violation of a node whose process has ended.
