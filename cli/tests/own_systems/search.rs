@@ -47,9 +47,9 @@ fn hunt_kills_between_two_calls_and_the_failure_shrinks() {
 fn tours_keep_the_commands_of_the_operator() {
     let swarm = "{ kinds = ['kill', 'operator'], on = 1, every = '400ms', for = '1ms' }\noperator.tidy.command = 'true'";
     let Some(dir) = swapper("operated", "right", swarm) else { return };
-    // The first trials are a whole run, two tours and a survey.
+    // Two of the first four trials are tours, and the others run no command.
     let out = dir.line("hunt s.toml --runs 4 --verbose").exits(0).out;
-    has(&out, &["held       3  the operator's `tidy` succeeds"]);
+    has(&out, &["held       2  the operator's `tidy` succeeds"]);
 }
 
 /// Leaves a file behind if it stops between two calls, and gives up at the fourth such file.

@@ -48,7 +48,7 @@ fn exit_code(child: &mut Child) -> Option<i32> {
 fn list_is_narrow_and_changes_nothing() {
     let Some(user) = User::new("list") else { return };
     let list = user.line("shelf").exits(0).out;
-    has(&list, &["conda-forge no real/sqlite real/sqlite-writers"]);
+    has(&list, &["conda-forge no real/sqlite real/sqlite-features real/sqlite-writers"]);
     assert!(list.lines().all(|line| line.len() <= 80), "{list}");
     assert!(!user.0.0.join("data-home").exists());
 }
