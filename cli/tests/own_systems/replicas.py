@@ -1,7 +1,7 @@
 """A toy store. Each replica forwards a write to all others, and answers when `QUORUM` replicas have it.
 
-Usage: `OTHER...`, or `--write HOST...` for one write. A replica that is named in `STUCK` takes no forwarded write, until its
-process starts again.
+Usage: `OTHER...`, or `--write HOST...` for one write. A replica that is named in `STUCK` takes no forwarded write,
+until its process starts again.
 """
 
 import os
