@@ -49,7 +49,7 @@ fn tours_keep_the_commands_of_the_operator() {
     let Some(dir) = swapper("operated", "right", swarm) else { return };
     // Two of the first four trials are tours, and the others run no command.
     let out = dir.line("hunt s.toml --runs 4 --verbose").exits(0).out;
-    has(&out, &["held       2  the operator's `tidy` succeeds"]);
+    has(&out, &["held 2 the operator's `tidy` succeeds"]);
 }
 
 /// Leaves a file behind if it stops between two calls, and gives up at the fourth such file.
