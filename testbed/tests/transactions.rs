@@ -96,7 +96,7 @@ const PLANTED: [(Bug, &str, Option<&str>, u64, &str); 14] = [
     (Bug::EpochNotChecked, SWARM, Some("raft-lsm"), 1, "bank"),
     (Bug::OldOwnerWrites, SWARM, Some("raft-lsm"), 4, "bank"),
     (Bug::MaxTsNotReplicated, "percolator/readers.toml", None, 26, "isolation/incompatible order"),
-    (Bug::SafepointOfNow, "percolator/upkeep.toml", Some("raft"), 40, "bank"),
+    (Bug::SafepointOfNow, "percolator/upkeep.toml", Some("raft"), 107, "bank"),
     (Bug::LeadersNotBalanced, "percolator/upkeep.toml", Some("raft"), 0, "expect/leaders-are-even"),
     (Bug::CollectedBeforeResolved, "percolator/garbage.toml", None, 3, "isolation/G0"),
     (Bug::CommitWithoutLock, SWARM, Some("raft-lsm"), 9, "isolation/G-single"),
