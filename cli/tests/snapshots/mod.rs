@@ -106,7 +106,10 @@ fn run_that_cannot_be_frozen_starts_again_and_says_why_once() {
 #[test]
 fn branch_that_dies_costs_no_result() {
     let faults = format!("budget.time = '61s'\n{}", kills("at = '60s'"));
-    let Some(dir) = scenario("death", KEEPER, &faults) else { return };
+    let service = "command = 'sh many.sh'\nready.output = 'ready'";
+    let Some(dir) = scenario("death", service, &faults) else { return };
+    // With so many guests, the branch dies before it has attached to all their copies.
+    dir.write("many.sh", "for _ in $(seq 100); do sleep 99 & done; exec ./keeper");
     let (search, branch) = shrink_with_branch(&dir);
     let kill = Command::new("kill").args(["-KILL", &branch.to_string()]).status();
     assert!(kill.is_ok_and(|status| status.success()), "the branch should still run");

@@ -12,7 +12,7 @@
 //!
 //! **A branch changes nothing that its template can see.** A template with any other shared mapping is refused.
 //!
-//! The copies of the guests are children of the template. They die with it, and with their branch.
+//! The copies of the guests are children of the template. They die with it, and with the branch that traces them.
 
 mod files;
 mod memory;
@@ -62,8 +62,8 @@ impl From<Errno> for TemplateError {
 pub struct Template {
     processes: Vec<(FrozenProcess, MemoryMap)>,
     files: MemoryFiles,
-    /// None of these has been reaped, so no stranger has its id.
-    branches: BTreeSet<Pid>,
+    /// Its branches and their copies of the guests. None of these has been reaped, so no stranger has its id.
+    children: BTreeSet<Pid>,
 }
 
 impl Template {
@@ -82,7 +82,7 @@ impl Template {
         };
         let processes = processes.into_iter().map(with_map).collect::<Result<_, _>>()?;
         CorePin::vacate();
-        Ok(Self { processes, files, branches: BTreeSet::new() })
+        Ok(Self { processes, files, children: BTreeSet::new() })
     }
 
     /// The memory that it holds, with that of the supervisor.
@@ -97,12 +97,13 @@ impl Template {
     /// If this process has a second thread, or the host lacks memory or processes. The caller must then exit.
     pub fn branch(&mut self) -> Result<ForkSide, TemplateError> {
         while let Some(child) = reap_child() {
-            self.branches.remove(&child);
+            self.children.remove(&child);
         }
         let copies = self.processes.iter().map(|(process, _)| process.copy());
         let copies = copies.collect::<nix::Result<Vec<_>>>()?;
+        self.children.extend(&copies);
         if let Some(branch) = sys::fork_child()? {
-            self.branches.insert(branch);
+            self.children.insert(branch);
             return Ok(ForkSide::Parent);
         }
         CorePin::occupy();
@@ -119,8 +120,9 @@ impl Template {
     /// Ends its guests and its branches.
     pub fn close(self) {
         // A branch whose guest computes would not notice that its search has left.
-        for branch in &self.branches {
-            let _ = kill(*branch, Signal::SIGKILL);
+        // A copy stays stopped for ever if its branch has died before it could attach.
+        for child in &self.children {
+            let _ = kill(*child, Signal::SIGKILL);
         }
         for (process, _) in &self.processes {
             process.kill();
