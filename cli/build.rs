@@ -17,6 +17,7 @@ fn main() {
     embed("parts", "scenarios", |path| Some(path).filter(|path| is_part(path)));
     embed("shelf", "scenarios", |path| path.strip_prefix("real/").filter(|_| is_of_shelf(path)));
     embed("applications", "applications", |path| Some(path).filter(|path| is_source(path)));
+    println!("cargo::rustc-env=SEEDBED_TEMPLATES={}", linked_folder("templates").display());
     let root = PathBuf::from(env::var_os("CARGO_MANIFEST_DIR").expect("cargo should set CARGO_MANIFEST_DIR"));
     let commit = packaged(&root).or_else(|| checked_out(&root));
     println!("cargo::rustc-env=SEEDBED_COMMIT={}", commit.unwrap_or_default());

@@ -1,5 +1,12 @@
 //! `seedbed new`: writes a scenario or a crate to start from.
 
+/// The text of a file in `templates/`, from the parts of its path. `build.rs` finds that folder.
+macro_rules! template_text {
+    ($($part:literal),+) => {
+        include_str!(concat!(env!("SEEDBED_TEMPLATES"), "/", $($part),+))
+    };
+}
+
 mod application;
 mod command;
 mod folder;

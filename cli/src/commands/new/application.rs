@@ -10,12 +10,12 @@ use crate::term::{OutputStream, Terminal};
 use crate::text::{myself, quoted};
 
 const FILES: [(&str, &str); 4] = [
-    ("scenario.toml", include_str!("../../../templates/application/scenario.toml")),
-    ("api.py", include_str!("../../../templates/application/api.py")),
-    ("pay.py", include_str!("../../../templates/application/pay.py")),
-    ("audit.py", include_str!("../../../templates/application/audit.py")),
+    ("scenario.toml", template_text!("application/scenario.toml")),
+    ("api.py", template_text!("application/api.py")),
+    ("pay.py", template_text!("application/pay.py")),
+    ("audit.py", template_text!("application/audit.py")),
 ];
-const SKILL: &str = include_str!("../../../templates/SKILL.md");
+const SKILL: &str = template_text!("SKILL.md");
 /// A skill's folder must have the skill's name (the Agent Skills specification, "name field").
 const SKILL_PATH: &str = ".agents/skills/seedbed/SKILL.md";
 

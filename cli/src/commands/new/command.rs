@@ -11,8 +11,8 @@ use crate::problem::Problem;
 use crate::term::{OutputStream, Terminal};
 use crate::text::{myself, quoted};
 
-const SCENARIO: &str = include_str!("../../../templates/scenario.toml");
-const CLIENT: &str = include_str!("../../../templates/client.py");
+const SCENARIO: &str = template_text!("scenario.toml");
+const CLIENT: &str = template_text!("client.py");
 
 const OWN_CLIENT: &str = "client = { command = \"python3 client.py {address}\" }";
 const REDIS_CLIENT: &str = "client = { speaks = \"redis\", port = 6379 }";

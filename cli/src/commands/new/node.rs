@@ -33,25 +33,22 @@ impl Language {
     fn starter(self) -> Starter {
         match self {
             Self::Go => Starter {
-                files: &[("node.go", include_str!("../../../templates/nodes/node.go"))],
+                files: &[("node.go", template_text!("nodes/node.go"))],
                 build: Some("go build node.go"),
                 program: "node",
             },
             Self::Cpp => Starter {
-                files: &[("node.cpp", include_str!("../../../templates/nodes/node.cpp"))],
+                files: &[("node.cpp", template_text!("nodes/node.cpp"))],
                 build: Some("g++ -std=c++17 -O1 -pthread node.cpp -o node   # needs nlohmann-json3-dev"),
                 program: "node",
             },
             Self::Python => Starter {
-                files: &[("node.py", include_str!("../../../templates/nodes/node.py"))],
+                files: &[("node.py", template_text!("nodes/node.py"))],
                 build: None,
                 program: "node.py",
             },
             Self::Rust => Starter {
-                files: &[
-                    ("node.rs", include_str!("../../../templates/nodes/node.rs")),
-                    ("Cargo.toml", MANIFEST),
-                ],
+                files: &[("node.rs", template_text!("nodes/node.rs")), ("Cargo.toml", MANIFEST)],
                 build: Some("cargo build --release"),
                 program: "target/release/node",
             },

@@ -14,7 +14,7 @@ type Files = &'static [(&'static str, &'static str)];
 
 macro_rules! files {
     ($($path:literal = $source:literal),*) => {
-        &[$(($path, include_str!(concat!("../../../templates/labs/", $source)))),*]
+        &[$(($path, template_text!("labs/", $source))),*]
     };
 }
 

@@ -44,7 +44,7 @@ macro_rules! template {
             features: $features,
             dependencies: "",
             profile: "",
-            files: &[$(($file, include_str!(concat!("../../../templates/", $name, "/", $file)))),*],
+            files: &[$(($file, template_text!($name, "/", $file))),*],
         }
     };
 }
