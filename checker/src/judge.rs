@@ -342,21 +342,21 @@ impl<S: Spec> HistoryPartChecker<'_, '_, S> {
                 let (failing, placed) = (self.attempt.front(), self.longest());
                 TimeSliceResult::Violation(Box::new(self.violation(failing, &placed, None)))
             }
-            // The search is unfinished, but the fast register check proves a violation. Report this violation now, even
-            // though the search might find one earlier in the history.
-            Status::Paused
-                if let Some(RegisterRefutation { failing, placed }) = self.refute_without_guesses() =>
-            {
-                TimeSliceResult::Violation(Box::new(self.violation(failing, &placed, None)))
-            }
-            Status::Paused => {
-                let indices = self.stuck_at();
-                steps += (indices.len() * self.outline.intervals.len()) as u64 / 4;
-                self.switch_to_just_in_time();
-                self.find_reason(indices).map_or(TimeSliceResult::Paused, |violation| {
-                    TimeSliceResult::Violation(Box::new(violation))
-                })
-            }
+            Status::Paused => match self.refute_without_guesses() {
+                // The search is unfinished, but the fast register check proves a violation. Report this violation now,
+                // even though the search might find one earlier in the history.
+                Some(RegisterRefutation { failing, placed }) => {
+                    TimeSliceResult::Violation(Box::new(self.violation(failing, &placed, None)))
+                }
+                None => {
+                    let indices = self.stuck_at();
+                    steps += (indices.len() * self.outline.intervals.len()) as u64 / 4;
+                    self.switch_to_just_in_time();
+                    self.find_reason(indices).map_or(TimeSliceResult::Paused, |violation| {
+                        TimeSliceResult::Violation(Box::new(violation))
+                    })
+                }
+            },
         };
         TimeSliceReport { result, steps }
     }

@@ -3,11 +3,12 @@
 use std::fs;
 use std::panic::resume_unwind;
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::thread;
 use std::time::Duration;
 
-use sysinfo::System;
+use sysinfo::{ProcessRefreshKind, ProcessesToUpdate, System};
 
 /// The memory use of the process, in bytes.
 #[derive(Clone, Copy, Debug, Default)]
@@ -25,8 +26,23 @@ const TICK: Duration = Duration::from_millis(10);
 const SHARE_PERCENT: u64 = 90;
 
 impl MemoryUsage {
-    /// Reads the current figures; `None` on systems without `/proc`.
+    /// Reads the current figures; `None` if the system does not report them.
     pub(crate) fn read() -> Option<Self> {
+        if cfg!(target_os = "linux") { Self::read_status() } else { Self::sample() }
+    }
+
+    /// The peak is only the largest of these samples.
+    fn sample() -> Option<Self> {
+        static PEAK: AtomicU64 = AtomicU64::new(0);
+        let (process, mut system) = (sysinfo::get_current_pid().ok()?, System::new());
+        let memory = ProcessRefreshKind::nothing().with_memory();
+        system.refresh_processes_specifics(ProcessesToUpdate::Some(&[process]), false, memory);
+        let now = system.process(process)?.memory();
+        Some(Self { now, peak: PEAK.fetch_max(now, Ordering::Relaxed).max(now) })
+    }
+
+    /// The fields are those of proc_pid_status(5).
+    fn read_status() -> Option<Self> {
         let status = fs::read_to_string("/proc/self/status").ok()?;
         let kibibytes = |name: &str| {
             let line = status.lines().find_map(|line| line.strip_prefix(name))?;
@@ -60,8 +76,12 @@ pub(crate) fn to_spare() -> u64 {
 
 /// Free memory, in bytes.
 fn free() -> u64 {
-    let Ok(mut system) = System::new() else { return u64::MAX };
+    let mut system = System::new();
     system.refresh_memory();
+    // The library gives zeros if it cannot ask the system.
+    if system.total_memory() == 0 {
+        return u64::MAX;
+    }
     let free = system.available_memory();
     system.cgroup_limits().map_or(free, |limits| free.min(limits.free_memory))
 }

@@ -138,11 +138,14 @@ impl KernelState {
     #[inline]
     pub(crate) fn show<'a>(&mut self, sight: impl FnOnce(&Self) -> Sight<'a>) {
         if self.tap.is_some() {
-            std::hint::cold_path();
-            let sight = sight(self);
-            if let Some(tap) = &mut self.tap {
-                tap(self.now, sight);
-            }
+            self.send_to_tap(sight(self));
+        }
+    }
+
+    #[cold]
+    fn send_to_tap(&mut self, sight: Sight<'_>) {
+        if let Some(tap) = &mut self.tap {
+            tap(self.now, sight);
         }
     }
 

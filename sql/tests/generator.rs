@@ -98,7 +98,11 @@ impl Generator {
             let (kind, table) = (self.pick(&["JOIN", "JOIN", "LEFT JOIN", "RIGHT JOIN"]), self.table());
             let (of, depth) = (self.pick(&COLUMNS).2, self.rng.u8(..2));
             let equality = format!("{} = {} AND ", self.column(of), self.column(of));
-            from += &format!(" {kind} {table} ON {}{}", self.pick(&[&equality, ""]), self.condition(depth));
+            from += &format!(
+                " {kind} {table} ON {}{}",
+                self.pick(&[equality.as_str(), ""]),
+                self.condition(depth)
+            );
         }
         from
     }

@@ -73,12 +73,16 @@ impl Class {
         match size.wrapping_sub(1) {
             _ if align > ALIGN => None,
             last @ ..SMALL_MAX => Some(Self(last / STEP)),
-            last @ SMALL_MAX..SIZE_MAX => {
-                std::hint::cold_path();
-                Some(Self(SMALL_CLASSES + (last - SMALL_MAX) / LARGE_STEP))
-            }
+            last @ SMALL_MAX..SIZE_MAX => Some(Self::large(last)),
             _ => None,
         }
+    }
+
+    /// The class of a larger block, whose last byte has this offset.
+    #[cold]
+    #[inline]
+    fn large(last: usize) -> Self {
+        Self(SMALL_CLASSES + (last - SMALL_MAX) / LARGE_STEP)
     }
 
     #[inline]

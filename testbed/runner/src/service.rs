@@ -177,10 +177,9 @@ impl AnyRequest {
     /// The reports in a server's heartbeat. Other requests have none.
     #[inline]
     pub(crate) fn replica_reports(&self) -> &[ReplicaReport] {
-        match self {
-            Self::Percolator(op) if let StoreOp::Placement(PlacementOp::Heartbeat(heartbeat)) = &**op => {
-                &heartbeat.replicas
-            }
+        let Self::Percolator(op) = self else { return &[] };
+        match &**op {
+            StoreOp::Placement(PlacementOp::Heartbeat(heartbeat)) => &heartbeat.replicas,
             _ => &[],
         }
     }

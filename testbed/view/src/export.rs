@@ -80,11 +80,11 @@ fn trace_event(timeline: &Timeline, messages: &SentMessages<'_>, index: usize) -
             let args = json!({ "term": held.epoch, "last": held.last, "commit": held.commit() });
             json!({ "ph": "C", "name": held.group.to_string(), "args": args })
         }
-        what if let Some(queue) = what.queue() => {
-            json!({ "ph": "C", "name": "disk", "args": { "queue": queue } })
-        }
         What::Invoke(_) | What::Return(_) | What::Heal(_) => return None,
-        _ => slice(),
+        what => match what.queue() {
+            Some(queue) => json!({ "ph": "C", "name": "disk", "args": { "queue": queue } }),
+            None => slice(),
+        },
     })
 }
 

@@ -53,11 +53,13 @@ impl<'a> SentMessages<'a> {
                         detail: None,
                     });
                 }
-                What::Receive(id) if let Some(found) = messages.position(*id) => {
+                What::Receive(id) => {
+                    let Some(found) = messages.position(*id) else { continue };
                     messages.0[found].received.get_or_insert(index);
                 }
-                What::Lose(id, why) if let Some(found) = messages.position(*id) => {
-                    messages.0[found].lost = Some(why)
+                What::Lose(id, why) => {
+                    let Some(found) = messages.position(*id) else { continue };
+                    messages.0[found].lost = Some(why);
                 }
                 _ => {}
             }

@@ -211,13 +211,15 @@ impl Call<'_> {
             (libc::FIONREAD, Object::File(file)) if file.is_regular() => {
                 put_count(file.size().wrapping_sub(file.position.get()))
             }
-            (_, Object::Socket(socket)) if let Some(reply) = self.socket_ioctl(socket, request, argument) => {
-                reply
+            (_, object) => {
+                if let Object::Socket(socket) = object
+                    && let Some(reply) = self.socket_ioctl(socket, request, argument)
+                {
+                    return reply;
+                }
+                let unknown = Exception::Lacks(Feature::Ioctl(request), Errno::ENOTTY);
+                self.ask_terminal(object, TerminalRequest::decode(request).ok_or(unknown)?, argument)
             }
-            (_, object) if let Some(request) = TerminalRequest::decode(request) => {
-                self.ask_terminal(object, request, argument)
-            }
-            _ => Err(Exception::Lacks(Feature::Ioctl(request), Errno::ENOTTY)),
         }
     }
 

@@ -194,11 +194,13 @@ impl<'a> Caller<'a> {
             b".." if Rc::ptr_eq(folder, &self.root()) => Ok(Rc::clone(folder)),
             b".." => Ok(folder.parent()),
             long if long.len() > NAME_MAX => Err(Errno::ENAMETOOLONG),
-            _ if let Some(volume) = &folder.inode.volume => {
-                volume.observe(Observation::LooksUp(name));
-                folder.child(self.base(), name)
-            }
-            _ => folder.cached(name).map_or_else(|| self.lookup_in_kernel(folder, name), Ok),
+            _ => match &folder.inode.volume {
+                Some(volume) => {
+                    volume.observe(Observation::LooksUp(name));
+                    folder.child(self.base(), name)
+                }
+                None => folder.cached(name).map_or_else(|| self.lookup_in_kernel(folder, name), Ok),
+            },
         }
     }
 

@@ -110,7 +110,6 @@ impl Tracee {
             }
             self.is_at_entry.set(false);
             let code = ptrace::getsiginfo(self.thread.get())?.si_code;
-            let sent = *self.sent_signal.borrow();
             match signal {
                 libc::SIGSTOP if until == Until::Event => return Ok(Some(Stop::Watchdog(now.rip))),
                 // The instruction `int3` and a debug register give these codes, and a single step does not.
@@ -120,11 +119,9 @@ impl Tracee {
                 {
                     return Ok(None);
                 }
-                _ if let Some((_, record)) =
-                    sent.filter(|(sent, _)| *sent == signal && code == libc::SI_TKILL) =>
-                {
+                _ if self.sent_signal() == Some(signal) && code == libc::SI_TKILL => {
+                    let (_, record) = self.sent_signal.take().expect("a signal has been sent");
                     sys::set_signal_record(self.thread.get(), &record)?;
-                    self.sent_signal.take();
                     deliver = signal;
                 }
                 libc::SIGSEGV

@@ -137,14 +137,14 @@ impl LostWrite {
     }
 
     pub(super) fn heading(&self) -> Sentence {
-        match (&self.operation, self.acknowledged) {
-            (Some(op), Some(at)) => sentence!("{op} was acknowledged at {at}, and then lost:", op, at),
+        match (&self.operation, self.acknowledged, self.read_at) {
+            (Some(op), Some(at), _) => sentence!("{op} was acknowledged at {at}, and then lost:", op, at),
             // A node may lose a value that it has not acknowledged, so the read says more.
-            _ if let Some(at) = self.read_at => {
+            (.., Some(at)) => {
                 sentence!("at {at}, {node} read what a power loss had undone:", at, node = self.node)
             }
-            (Some(op), None) => sentence!("the value of {op} was lost:", op),
-            (None, _) => "a power loss undid this:".into(),
+            (Some(op), None, None) => sentence!("the value of {op} was lost:", op),
+            (None, _, None) => "a power loss undid this:".into(),
         }
     }
 

@@ -30,15 +30,15 @@ impl ForbiddenInput {
         broken_law: impl Fn(GroupId) -> Option<&'static str>,
     ) -> Self {
         let plain = match packet {
-            Packet::Peer { group, message } if let Some(law) = broken_law(*group) => {
+            Packet::Peer { group, message } => broken_law(*group).map(|law| {
                 let place = if *group == GroupId(0) { String::new() } else { format!("{group} ") };
-                Some(sentence!(
+                sentence!(
                     "{node} received a message from {from} that violates {law}: {place}{message}",
                     node,
                     from,
                     message = Sentence::content(message)
-                ))
-            }
+                )
+            }),
             _ => None,
         };
         Self { origin: sentence!("; {from} sent it: {packet}", from), plain }

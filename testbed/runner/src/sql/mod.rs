@@ -116,7 +116,8 @@ impl SqlTier {
         let server = |node: &NodeId| self.servers[node.slot()].iter();
         match event {
             Event::Message { to: Address::Node(node), from, message } => match message {
-                Packet::Request { request, .. } if let AnyRequest::Sql(segment) = &request.op => {
+                Packet::Request { request, .. } => {
+                    let AnyRequest::Sql(segment) = &request.op else { return false };
                     server(node).for_each(|server| server.on_segment(*from, segment));
                 }
                 // The replicas' own requests have the number 0.

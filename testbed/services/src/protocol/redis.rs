@@ -89,24 +89,26 @@ async fn call(connection: &mut Connection, words: &[&[u8]]) -> Result<Reply, Ope
 async fn reply(connection: &mut Connection) -> Result<Reply, OperationError> {
     let line = connection.line().await?;
     let text = || excerpt(line.as_bytes());
+    let bad_answer = || OperationError::BadAnswer(format!("`{}` is not Redis's protocol", text()));
     match line.split_at_checked(1).unwrap_or_default() {
         ("+" | ":", _) => Ok(Reply::Simple),
-        // `MOVED SLOT HOST:PORT` (Redis's "Cluster specification"). All nodes have the client's one port.
-        ("-", error) if let ["MOVED", _, address] = Vec::from_iter(error.split(' '))[..] => {
-            let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
-            Err(OperationError::Moved { host: excerpt(host.as_bytes()) })
-        }
-        ("-", error) if REFUSALS.contains(&error.split(' ').next().unwrap_or_default()) => {
-            Err(Failure::no_effect(text()).into())
-        }
-        ("-", _) => Err(Failure::unknown(text()).into()),
+        ("-", error) => Err(match Vec::from_iter(error.split(' '))[..] {
+            // `MOVED SLOT HOST:PORT` (Redis's "Cluster specification"). All nodes have the client's one port.
+            ["MOVED", _, address] => {
+                let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+                OperationError::Moved { host: excerpt(host.as_bytes()) }
+            }
+            [code, ..] if REFUSALS.contains(&code) => Failure::no_effect(text()).into(),
+            _ => Failure::unknown(text()).into(),
+        }),
         ("$", "-1") => Ok(Reply::Bulk(None)),
-        ("$", len) if let Ok(len) = len.parse::<u32>() => {
+        ("$", len) => {
+            let len: u32 = len.parse().map_err(|_| bad_answer())?;
             let value = connection.take(len as usize).await?;
             connection.line().await?;
             Ok(Reply::Bulk(Some(value.into())))
         }
         ("*", len) => Ok(Reply::Array(len.parse().ok())),
-        _ => Err(OperationError::BadAnswer(format!("`{}` is not Redis's protocol", text()))),
+        _ => Err(bad_answer()),
     }
 }

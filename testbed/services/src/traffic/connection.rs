@@ -64,7 +64,10 @@ pub(super) fn messages(segments: &[SentSegment]) -> Vec<Message> {
             Part::Syn if sent.is_lost || !is_accepted => format!("connect to port {}", sent.segment.to),
             Part::SynAck if sent.is_lost || awaits_reply => "connected".to_owned(),
             Part::Fin { .. } if awaits_reply => "close".to_owned(),
-            Part::Data(_) if let Some(all) = words.remove(&sent.id) => text::bounded(&all.join("; ")),
+            Part::Data(_) => {
+                let Some(all) = words.remove(&sent.id) else { continue };
+                text::bounded(&all.join("; "))
+            }
             _ => continue,
         };
         let part = match (&sent.segment.part, side_of(sent)) {

@@ -224,10 +224,10 @@ fn tell_commit(draft: &mut Draft<'_>, group: GroupId, Commit { step, by, mark, .
                 others.push(format!("{node} is still writing it"));
             }
             Some(state) if !lacks(state, mark) && state.entry(mark.index).is_some() => holders.push(node),
-            Some(state) if let Some(own) = state.entry(mark.index) => {
-                others.push(format!("{node} has {own} there"))
-            }
-            _ => others.push(format!("{node} lacks it")),
+            state => others.push(match state.and_then(|state| state.entry(mark.index)) {
+                Some(own) => format!("{node} has {own} there"),
+                None => format!("{node} lacks it"),
+            }),
         }
     }
     let others = if others.is_empty() { String::new() } else { format!("; {}", listed(&others)) };

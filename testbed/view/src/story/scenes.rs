@@ -71,7 +71,8 @@ fn results(timeline: &Timeline, messages: &SentMessages<'_>, events: Range<usize
     let end = timeline.events[events.end - 1].at;
     for (index, event) in events.clone().zip(timeline.events.range(events)) {
         match (&event.what, event.who) {
-            (What::Receive(id), _) if let Some(message) = messages.get(*id) => {
+            (What::Receive(id), _) => {
+                let Some(message) = messages.get(*id) else { continue };
                 omitted +=
                     usize::from(!add_message(&mut lines, message, timeline.message(message.text), index));
             }

@@ -59,7 +59,8 @@ fn statements<'a>(draft: &Draft<'a>) -> Vec<Statement<'a>> {
                 open.insert(client, all.len());
                 all.push(Statement { client, text, result: None, at, event, operation });
             }
-            Detail::StatementResult(result) if let Some(index) = open.remove(&client) => {
+            Detail::StatementResult(result) => {
+                let Some(index) = open.remove(&client) else { continue };
                 all[index] = Statement { result: Some(result), at, event, ..all[index] };
             }
             _ => {}

@@ -96,10 +96,15 @@ fn updated(root: &Path, page: &str, session: &mut ShellSession) -> io::Result<St
 }
 
 fn block(root: &Path, info: &str, body: &str, session: &mut ShellSession) -> io::Result<String> {
+    if let Some(name) = info.strip_prefix("table:") {
+        return tables::named(root, name);
+    }
+    if let Some((_, name)) = info.split_once(" file=") {
+        session.save(name, body)?;
+        return Ok(body.to_owned());
+    }
     match info {
         "console" => return session.run(body),
-        _ if let Some(name) = info.strip_prefix("table:") => return tables::named(root, name),
-        _ if let Some((_, name)) = info.split_once(" file=") => session.save(name, body)?,
         "sh" => {
             let ci = fs::read_to_string(root.join(".ci/run"))? + &fs::read_to_string(root.join(".ci/full"))?;
             let mut commands = body.lines().filter_map(|line| line.split(" #").next()).map(str::trim);

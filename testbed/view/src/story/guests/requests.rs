@@ -113,8 +113,10 @@ fn exchanges<'a>(transfers: &'a [Transfer<'a>]) -> Vec<Exchange<'a>> {
                     _ => all.push(alone(connection)),
                 }
             }
-            GuestMessage::Close(connection) if let Some(request) = open.get(&connection) => {
-                all[*request].close = Some(transfer);
+            GuestMessage::Close(connection) => {
+                if let Some(request) = open.get(&connection) {
+                    all[*request].close = Some(transfer);
+                }
             }
             _ => {}
         }

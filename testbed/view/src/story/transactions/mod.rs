@@ -158,12 +158,12 @@ fn exchanges<'a>(draft: &Draft<'a>) -> Vec<Exchange<'a>> {
     let end = timeline.events_to_failure();
     for (event, note) in timeline.notes().take_while(|(event, _)| *event < end) {
         match (&note.detail, &timeline.events[event].what) {
-            (Detail::Asks(request), _) if let Some(intent) = &request.intent => {
+            (Detail::Asks(request), _) => {
+                let Some(intent) = &request.intent else { continue };
                 asked.entry((note.who, request.seq)).or_insert((note.at, intent));
             }
-            (Detail::Answers(seq, reply), What::Send { to: client, .. })
-                if let Some(&(asked, intent)) = asked.get(&(*client, *seq)) =>
-            {
+            (Detail::Answers(seq, reply), What::Send { to: client, .. }) => {
+                let Some(&(asked, intent)) = asked.get(&(*client, *seq)) else { continue };
                 let operation = operations.get(client).and_then(|own| {
                     own[..own.partition_point(|it| timeline.operations[*it].invoked <= asked)].last().copied()
                 });
