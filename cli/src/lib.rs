@@ -69,11 +69,16 @@ pub fn main(guests: Vec<Protocol>) -> ExitCode {
     if let Some(exit) = snapshots::serve().or_else(commands::test::suite::serve_capture) {
         return exit;
     }
+    // macOS allows only 256 open files by default, and a store keeps each of its tables open.
+    if cfg!(target_os = "macos") {
+        server::raise_file_limit();
+    }
     let exit = match stack::own_shortage() {
         Some(shortage) => {
             let _ = writeln!(io::stderr(), "error: {shortage}\nhelp: {}", stack::REMEDY);
             Exit::BadInput
         }
+        None if cfg!(windows) => stack::on_large_stack(run),
         None => run(),
     };
     snapshots::close();

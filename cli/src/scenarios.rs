@@ -146,7 +146,8 @@ mod tests {
         let built_in: Vec<_> = BUILT_IN.iter().map(|(name, text)| ((*name).into(), (*text).into())).collect();
         assert_eq!(built_in, found);
         assert!(found.len() > 70, "expected over 70 scenarios, found {}", found.len());
-        for (name, text) in &found {
+        let can_load = |name: &str| testbed::commands::UNAVAILABLE.is_none() || !name.starts_with("real/");
+        for (name, text) in found.iter().filter(|(name, _)| can_load(name)) {
             let scenarios = Scenario::parse_all(name, &read(name.as_ref()).expect(name), &[]).expect(name);
             assert_eq!(scenarios[0].about(), Some(about(text)), "{name}");
             assert_eq!(Vec::from_iter(scenarios.iter().flat_map(Scenario::warnings)), [], "{name}");

@@ -1,6 +1,7 @@
-//! The shell's limits on the size of the stack.
+//! The system's limits on the size of the stack.
 
-use std::fs;
+use std::panic::resume_unwind;
+use std::{fs, thread};
 
 /// Seedbed overflows a smaller stack while it reads its arguments.
 const OWN_KIB: u64 = 512;
@@ -19,6 +20,12 @@ pub(crate) fn own_shortage() -> Option<String> {
 pub(crate) fn shortage_of_programs() -> Option<String> {
     let kib = limit_kib(1).filter(|kib| *kib < USUAL_KIB)?;
     Some(format!("the hard stack limit is {kib} KiB, but programs expect {USUAL_KIB}"))
+}
+
+/// Does `work` on a stack of Linux's usual size. The main thread has only 1 MiB on Windows (MSVC's option `/STACK`).
+pub(crate) fn on_large_stack<T: Send + 'static>(work: fn() -> T) -> T {
+    let thread = thread::Builder::new().stack_size((USUAL_KIB << 10) as usize).spawn(work);
+    thread.expect("the system should grant a thread").join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
 /// The columns of proc_pid_limits(5) are the soft and the hard limit. `None` if there is no limit, or no `/proc`.

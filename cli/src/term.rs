@@ -62,7 +62,13 @@ impl Terminal {
         let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
             && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
         let (out, err) = (io::stdout().is_terminal(), io::stderr().is_terminal());
-        Self { watched: err, colour_out: colour && out, colour_err: colour && err }
+        // A console of Windows reads escape codes only on request, and this question makes that request.
+        let has_codes = |term: console::Term| !cfg!(windows) || term.features().colors_supported();
+        Self {
+            watched: err,
+            colour_out: colour && out && has_codes(console::Term::stdout()),
+            colour_err: colour && err && has_codes(console::Term::stderr()),
+        }
     }
 
     /// Where text for people goes.

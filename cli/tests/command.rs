@@ -1,11 +1,9 @@
 //! The command as its users meet it: output, exit codes, files.
 
 use std::fs;
-use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::{Command, Output, Stdio};
+use std::process::{Command, Output};
 
-use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 pub(crate) const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../");
@@ -355,6 +353,11 @@ fn sweep_stops_at_max_failures() {
 #[cfg(unix)]
 #[test]
 fn interrupted_sweep_prints_resume_command() {
+    use std::io::{BufRead, BufReader};
+    use std::process::Stdio;
+
+    use rustix::process::{Pid, Signal, kill_process};
+
     let dir = TestDir::new("interrupt");
     let rows = format!("{SCENARIO}[[row]]\nname = \"a\"\n[[row]]\nname = \"b\"\n");
     fs::write(dir.0.join("rows.toml"), rows).expect("the test file should be writable");

@@ -559,7 +559,6 @@ fn large() -> String {
 }
 
 #[test]
-#[cfg(target_os = "linux")]
 fn exceeding_memory_limit_gives_unknown_verdict() {
     let dir = HistoryDir::new("memory");
     dir.write("large.jsonl", &large());

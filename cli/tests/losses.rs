@@ -1,10 +1,10 @@
 //! Findings survive full disks, shared folders and signals, and lost output is reported.
 
 use std::fs;
-use std::process::Stdio;
 
-use crate::command::{CommandOutput, IMPOSSIBLE, SCENARIO, TestDir};
-use rustix::process::{Pid, Signal, kill_process};
+#[cfg(unix)]
+use crate::command::CommandOutput;
+use crate::command::{IMPOSSIBLE, SCENARIO, TestDir};
 
 const FAILING: [&str; 6] = ["sweep", "small.toml", "--seeds", "5..6", "--set", IMPOSSIBLE];
 
@@ -133,6 +133,9 @@ fn failed_stdout_write_fails_the_command() {
 #[test]
 fn sweep_still_reports_its_failures_after_two_sigterms() {
     use std::io::{BufRead, BufReader};
+    use std::process::Stdio;
+
+    use rustix::process::{Pid, Signal, kill_process};
 
     let dir = TestDir::new("terminated");
     let sweep = ["sweep", "small.toml", "--seeds", "0..@a b", "--set", IMPOSSIBLE, "--jobs", "1", "--json"];

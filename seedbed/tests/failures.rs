@@ -1,7 +1,6 @@
 //! Helpers for tests that are meant to fail.
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
-use std::process::Command;
 use std::time::Duration;
 
 use seedbed::{Testbed, Trial};
@@ -21,14 +20,6 @@ pub(crate) fn failure_of(trial: Trial, setup: impl Fn(&mut Testbed) + Send + Syn
 #[track_caller]
 pub(crate) fn assert_mentions(text: &str, parts: &[&str]) {
     parts.iter().for_each(|part| assert!(text.contains(part), "`{part}` is missing from:\n{text}"));
-}
-
-/// Runs an ignored test in a process of its own. Returns its exit code and its standard error.
-pub(crate) fn in_own_process(test: &str) -> (Option<i32>, String) {
-    let mut command = Command::new(std::env::current_exe().expect("the test binary should have a path"));
-    command.args(["--ignored", "--exact", test]).env("SEEDBED_SPIN_SECONDS", "3");
-    let output = command.output().expect("the test binary should start");
-    (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
 }
 
 /// Lets a test pass without clients, once each node has published `true`.

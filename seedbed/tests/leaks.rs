@@ -14,7 +14,7 @@ use std::time::{Duration, Instant, SystemTime};
 use seedbed::time::sleep;
 use seedbed::{Node, Testbed};
 
-use crate::failures::{assert_mentions, calm, failure_of, in_own_process, require_completion};
+use crate::failures::{assert_mentions, calm, failure_of, require_completion};
 
 const FIXTURE: &str = "templates/scenario.toml";
 
@@ -162,4 +162,13 @@ fn task_that_never_returns_from_a_poll_ends_the_process_with_its_seed_and_node()
     let (code, errors) = in_own_process("leaks::spins");
     assert_eq!(code, Some(3), "{errors}");
     assert_mentions(&errors, &["seed 7: a task of n2 spins"]);
+}
+
+/// Runs an ignored test in a process of its own. Returns its exit code and its standard error.
+fn in_own_process(test: &str) -> (Option<i32>, String) {
+    let mut command =
+        std::process::Command::new(std::env::current_exe().expect("the test binary should have a path"));
+    command.args(["--ignored", "--exact", test]).env("SEEDBED_SPIN_SECONDS", "3");
+    let output = command.output().expect("the test binary should start");
+    (output.status.code(), String::from_utf8_lossy(&output.stderr).into_owned())
 }

@@ -44,6 +44,10 @@ pub(crate) fn run(args: &DoctorArgs, term: &Terminal) -> Exit {
         term.write(out, &format!("{refusal}: {shortage}\nhelp: {}\n", stack::REMEDY));
         return Exit::BadInput;
     }
+    if let Some(why) = UNAVAILABLE {
+        term.write(out, &format!("{}: {why}\n", term.paint(out, Style::Red, "no")));
+        return Exit::BadInput;
+    }
     match examine_host() {
         Ok(host) => {
             let verdict = term.paint(out, Style::Green, "ok");
@@ -96,7 +100,6 @@ fn remedy(error: ErrorKind) -> &'static str {
     };
     let scope = fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default();
     match scope.trim() {
-        _ if UNAVAILABLE.is_some() => "use x86-64 Linux, and build Seedbed with its default features",
         _ if status.is_empty() => "mount /proc",
         _ if is_set("TracerPid:") => "a debugger or strace traces Seedbed's children; run Seedbed without it",
         "2" => "Yama forbids ptrace; allow it with: sudo sysctl kernel.yama.ptrace_scope=1",

@@ -239,7 +239,7 @@ fn notes(replay: &SavedRun, folder: LineFolder) -> String {
         return text;
     }
     match scenarios::read_whole(Path::new(&source.file)) {
-        Ok(now) if now != source.text => {
+        Ok(now) if !now.lines().eq(source.text.lines()) => {
             text += &format!("note        {} has changed since; running the saved plan\n", source.file);
         }
         _ => {}

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand, ValueHint};
 use shelf::{Catalogue, Installer, Progress, Recipe, Release, Shelf, ShelfError};
+use testbed::commands::UNAVAILABLE;
 
 use crate::exit::Exit;
 use crate::problem::Problem;
@@ -57,6 +58,13 @@ impl Releases {
 
 pub(crate) fn run(args: &ShelfArgs, term: &Terminal) -> Result<Exit, Problem> {
     let from = args.from.as_deref();
+    let installs = matches!(
+        args.command,
+        Some(ShelfCommand::Install(_) | ShelfCommand::Build(_) | ShelfCommand::Find(_))
+    );
+    if installs && let Some(why) = UNAVAILABLE {
+        return Err(Problem::refused("the shelf's systems cannot run here", why));
+    }
     let done = match &args.command {
         None | Some(ShelfCommand::List) => list::run(&catalogue(from)?, term),
         Some(ShelfCommand::Install(releases)) => install(releases, from, term),

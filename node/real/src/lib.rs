@@ -78,5 +78,5 @@ pub use identity::members_of_folder;
 pub use local_database::LocalDatabase;
 pub use members::{Directory, Member, MemberState};
 pub use replica::{PROTOCOLS, Protocol};
-pub use serve::serve;
+pub use serve::{raise_file_limit, serve};
 pub use store::{Store, verify_store};

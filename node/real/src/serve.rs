@@ -43,6 +43,8 @@ const RESERVED_FILES: usize = 512 + SPARE_CONNECTIONS;
 /// If the settings are refused, which changes no file, or if the disk fails.
 pub fn serve(config: &Config, stop: &AtomicBool) -> Result<(), ServerError> {
     let me = config.check()?;
+    // Recovery opens every table, so this must come first.
+    raise_file_limit();
     let runtime = Builder::new_current_thread().enable_all().build_local(LocalOptions::default());
     let runtime = runtime.map_err(ServerError::Runtime)?;
     let lock_holder = runtime.block_on(run(config, me, stop))?;
@@ -223,15 +225,15 @@ fn clients_allowed(config: &Config) -> usize {
     allowed
 }
 
-#[cfg(unix)]
-fn raise_file_limit() -> usize {
-    use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-    let maximum = getrlimit(Resource::Nofile).maximum;
-    let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
-    getrlimit(Resource::Nofile).current.and_then(|files| files.try_into().ok()).unwrap_or(usize::MAX)
-}
-
-#[cfg(not(unix))]
-fn raise_file_limit() -> usize {
+/// Lets this process open as many files as the system allows, and returns that number.
+pub fn raise_file_limit() -> usize {
+    #[cfg(unix)]
+    {
+        use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+        let maximum = getrlimit(Resource::Nofile).maximum;
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum });
+        getrlimit(Resource::Nofile).current.and_then(|files| files.try_into().ok()).unwrap_or(usize::MAX)
+    }
+    #[cfg(not(unix))]
     usize::MAX
 }

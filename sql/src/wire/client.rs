@@ -42,6 +42,11 @@ impl<S: Read + Write> Client<S> {
         Ok(client)
     }
 
+    /// The connection to the server.
+    pub fn stream(&self) -> &S {
+        &self.stream
+    }
+
     /// Whether a transaction is open.
     pub fn status(&self) -> Status {
         self.status

@@ -18,6 +18,9 @@ use crate::client::{Connection, Reply};
 
 /// How long a server has to stop before it is killed.
 const GRACE: Duration = Duration::from_secs(5);
+/// From "Process Creation Flags" in the Win32 reference.
+#[cfg(windows)]
+const CREATE_NEW_PROCESS_GROUP: u32 = 0x200;
 /// How long a server has to report its state.
 const INFO_TIMEOUT: Duration = Duration::from_millis(500);
 const POLL: Duration = Duration::from_millis(10);
@@ -135,6 +138,8 @@ impl Cluster {
         // Give the child its own process group, so that Ctrl-C reaches only this process, which then stops its children.
         #[cfg(unix)]
         std::os::unix::process::CommandExt::process_group(&mut command, 0);
+        #[cfg(windows)]
+        std::os::windows::process::CommandExt::creation_flags(&mut command, CREATE_NEW_PROCESS_GROUP);
         let child = command.spawn().map_err(RigError::io(format!("start {}", launch.program.display())))?;
         node.child = Some(child);
         Ok(())
@@ -172,10 +177,11 @@ impl Cluster {
         }
     }
 
+    /// Without signals, only the end of its input can ask a server to stop. Ours obey, with `--stop-with-stdin`.
     #[cfg(not(unix))]
     fn signal(&mut self, node: NodeId, signal: Signal) {
-        if let Signal::Terminate = signal {
-            self.kill(&[node]);
+        if let (Signal::Terminate, Some(child)) = (signal, &mut self.nodes[node.slot()].child) {
+            drop(child.stdin.take());
         }
     }
 

@@ -47,13 +47,18 @@ use harness::{RunContext, RunResult};
 /// The [name](harness::spec::SystemSpec::name) of a system of commands.
 pub const SYSTEM_NAME: &str = "command";
 
-/// Why this build cannot run commands. `None` if it can.
+/// Why this build cannot run commands, with the remedy. `None` if it can.
 pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
     None
-} else if cfg!(feature = "commands") {
-    Some("Linux programs run only on x86-64 Linux")
+} else if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+    Some("this build lacks the feature `commands`; build Seedbed with its default features")
+} else if cfg!(all(windows, target_arch = "x86_64")) {
+    Some("Linux programs need Linux; run Seedbed in WSL 2")
+} else if cfg!(target_arch = "x86_64") {
+    Some("Linux programs need Linux; run Seedbed in a Linux container or virtual machine")
 } else {
-    Some("this build lacks the feature `commands`")
+    // Rosetta and qemu-user run x86-64 containers without ptrace.
+    Some("Linux programs need x86-64 Linux; use such a machine, or emulate a whole one with QEMU")
 };
 
 /// Carries out a run with the observers of a context.

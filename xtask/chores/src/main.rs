@@ -184,6 +184,7 @@ fn main() -> ExitCode {
         #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
         Chore::Conformance(options) => exit_code("conformance", conformance::run(root, &options)),
         Chore::Cost { write } => exit_code("cost", cost::run(root, write)),
+        #[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "`minutes` needs Linux"))]
         Chore::Bench { what, runs, rows, against, only, seconds, minutes } => {
             let peers = root.join("xtask/peers");
             let other = against.as_deref().unwrap_or(release::BASELINE);

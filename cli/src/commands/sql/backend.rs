@@ -25,9 +25,9 @@ impl<'a> Backend<'a> {
         let connect = |address| {
             let stream = TcpStream::connect_timeout(address, CONNECT_TIMEOUT)?;
             stream.set_read_timeout(Some(CONNECT_TIMEOUT))?;
-            let client = Client::new(stream.try_clone()?)?;
+            let client = Client::new(stream)?;
             // The server limits the time of a statement.
-            stream.set_read_timeout(None).map(|()| client)
+            client.stream().set_read_timeout(None).map(|()| client)
         };
         let mut errors = Vec::new();
         for address in addresses {

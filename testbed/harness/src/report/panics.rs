@@ -93,8 +93,9 @@ pub fn catch<T>(work: impl FnOnce() -> T) -> Result<T, Caught> {
         let usual = take_hook();
         set_hook(Box::new(move |info| {
             if CATCHING.get() {
-                let place =
-                    info.location().map(|place| format!("{}:{}", portable_path(place.file()), place.line()));
+                // A signature must be the same on Windows, where the compiler writes backslashes.
+                let file = |path| portable_path(path).replace('\\', "/");
+                let place = info.location().map(|place| format!("{}:{}", file(place.file()), place.line()));
                 let place = place.unwrap_or_else(|| "an unknown place".to_owned());
                 let message = info.payload_as_str().unwrap_or("no message").to_owned();
                 LAST.set(Some((place, message)));

@@ -62,6 +62,7 @@ impl Fault {
     /// Why this fault cannot strike in a run.
     fn obstacle(self, torture: &Torture) -> Option<&'static str> {
         match self {
+            Self::PauseLeader if cfg!(not(unix)) => Some("this system cannot pause a process"),
             Self::KillLeader | Self::PauseLeader => None,
             _ if torture.nodes == 1 => Some("there is only one node"),
             Self::KillAll if !torture.is_durable => Some("the protocol does not survive it"),

@@ -39,6 +39,7 @@ enum ExpectedRange {
     /// Inclusive bounds.
     Between(f64, f64),
     /// The value is printed and not judged.
+    #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "only a real disk has such figures"))]
     Any,
 }
 
@@ -86,6 +87,7 @@ impl MeasuredProperty {
 }
 
 /// Measures and prints every law. Whether all hold.
+#[cfg_attr(not(target_os = "linux"), expect(unused_variables, reason = "only a real disk needs a folder"))]
 pub(crate) fn run(root: &Path, subject: MeasuredComponent) -> io::Result<bool> {
     println!("{:<64} {:>22} {:>14} {:>10}  holds", "", "expected", "measured", "tolerance");
     let (mut held, mut all) = (0, 0);
