@@ -109,7 +109,7 @@ fn branch_that_dies_costs_no_result() {
     let service = "command = 'sh many.sh'\nready.output = 'ready'";
     let Some(dir) = scenario("death", service, &faults) else { return };
     // With so many guests, the branch dies before it has attached to all their copies.
-    dir.write("many.sh", "for _ in $(seq 100); do sleep 99 & done; exec ./keeper");
+    dir.write("many.sh", "for _ in $(seq 100); do sleep 99 & done; exec ${0%/*}/keeper");
     let (search, branch) = shrink_with_branch(&dir);
     let kill = Command::new("kill").args(["-KILL", &branch.to_string()]).status();
     assert!(kill.is_ok_and(|status| status.success()), "the branch should still run");
