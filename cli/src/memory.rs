@@ -34,7 +34,8 @@ impl MemoryUsage {
     /// The peak is only the largest of these samples.
     fn sample() -> Option<Self> {
         static PEAK: AtomicU64 = AtomicU64::new(0);
-        let (process, mut system) = (sysinfo::get_current_pid().ok()?, System::new());
+        let process = sysinfo::get_current_pid().ok()?;
+        let mut system = System::new();
         let memory = ProcessRefreshKind::nothing().with_memory();
         system.refresh_processes_specifics(ProcessesToUpdate::Some(&[process]), false, memory);
         let now = system.process(process)?.memory();

@@ -24,8 +24,9 @@ pub(crate) fn shortage_of_programs() -> Option<String> {
 
 /// Does `work` on a stack of Linux's usual size. The main thread has only 1 MiB on Windows (MSVC's option `/STACK`).
 pub(crate) fn on_large_stack<T: Send + 'static>(work: fn() -> T) -> T {
-    let thread = thread::Builder::new().stack_size((USUAL_KIB << 10) as usize).spawn(work);
-    thread.expect("the system should grant a thread").join().unwrap_or_else(|panic| resume_unwind(panic))
+    let builder = thread::Builder::new().stack_size((USUAL_KIB << 10) as usize);
+    let worker = builder.spawn(work).expect("the system should grant a thread");
+    worker.join().unwrap_or_else(|panic| resume_unwind(panic))
 }
 
 /// The columns of proc_pid_limits(5) are the soft and the hard limit. `None` if there is no limit, or no `/proc`.

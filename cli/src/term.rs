@@ -62,7 +62,7 @@ impl Terminal {
         let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty())
             && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
         let (out, err) = (io::stdout().is_terminal(), io::stderr().is_terminal());
-        // A console of Windows reads escape codes only on request, and this question makes that request.
+        // A Windows console ignores escape codes until they are switched on. `colors_supported` does that.
         let has_codes = |term: console::Term| !cfg!(windows) || term.features().colors_supported();
         Self {
             watched: err,
