@@ -1,6 +1,6 @@
 //! Pointers into a guest, and the kernel's structs that several modules share. Any other struct lies beside its call.
 //!
-//! Each struct names its header in the sources of Linux, and has the layout of x86-64. `Pod` refuses hidden padding.
+//! Each struct names its header in the sources of Linux. `Pod` refuses hidden padding.
 
 use std::marker::PhantomData;
 

@@ -7,6 +7,7 @@ use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 
+use crate::arch::layouts::EpollPadding;
 use crate::descriptor::{Description, Object};
 use crate::thread::Thread;
 
@@ -15,6 +16,7 @@ use crate::thread::Thread;
 #[repr(C, packed)]
 pub(crate) struct EpollEvent {
     events: u32,
+    padding: EpollPadding,
     data: u64,
 }
 const _: () = assert!(size_of::<EpollEvent>() == size_of::<libc::epoll_event>());
@@ -55,7 +57,7 @@ impl Epoll {
         operation: i32,
         number: i32,
         target: &Rc<Description>,
-        EpollEvent { events, data }: EpollEvent,
+        EpollEvent { events, data, .. }: EpollEvent,
     ) -> nix::Result<()> {
         match &target.object {
             Object::File(_) => return Err(Errno::EPERM),
@@ -103,7 +105,7 @@ impl Epoll {
         let mut watches = self.0.borrow_mut();
         for (index, watch) in watches.iter_mut().enumerate() {
             let Some(events) = watch.events(thread) else { continue };
-            reports.push(EpollEvent { events, data: watch.data });
+            reports.push(EpollEvent { events, data: watch.data, ..EpollEvent::zeroed() });
             watch.reported = watch.description.upgrade().and_then(|description| description.edges(thread));
             watch.events = watch.events.filter(|wanted| wanted & libc::EPOLLONESHOT as u32 == 0);
             if reports.len() == most {

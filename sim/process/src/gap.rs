@@ -4,8 +4,9 @@ use std::fmt;
 
 use nix::errno::Errno;
 use nix::libc;
-use syscalls::Sysno;
 
+use crate::arch::Sysno;
+use crate::arch::layouts::call_of;
 use crate::calls::call_name;
 
 /// Runtimes and common tools try these calls, beside those that the table refuses.
@@ -86,7 +87,7 @@ impl Gap {
 impl Feature {
     fn is_probed(&self) -> bool {
         match self {
-            Self::Call(number, _) => PROBED_CALLS.iter().any(|call| call.id() as u64 == *number),
+            Self::Call(number, _) => call_of(*number).is_some_and(|call| PROBED_CALLS.contains(&call)),
             // `cp` tries it for every file.
             Self::Ioctl(request) => *request as libc::Ioctl == libc::FICLONE,
             // Real kernels differ in these too, by their version and their configuration.

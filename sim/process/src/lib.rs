@@ -1,4 +1,4 @@
-//! Runs unmodified Linux programs on the machines of a simulated world. It exists on x86-64 Linux only.
+//! Runs unmodified Linux programs on the machines of a simulated world. It exists only on Linux for x86-64 and aarch64.
 //!
 //! A *guest* is a real process under `ptrace`. A seccomp filter stops it at each system call, and this crate answers the
 //! call. The real kernel keeps only the guest's memory, threads and signal frames. A guest holds no real socket or file.
@@ -10,8 +10,8 @@
 //! | [`HERE`] | the folder of a [`Project`], read-only |
 //! | `/data`, and any other path | the node's simulated disk, over the host's files |
 //! | TCP and UDP | [`program::net`] |
-//! | clocks, `RDTSC`, random bytes | the machine's clocks and the seed |
-//! | `CPUID`, auxiliary values, addresses | those of one fixed machine |
+//! | clocks, cycle counter, random bytes | the machine's clocks and the seed |
+//! | the processor's features, auxiliary values, addresses | those of one fixed machine |
 //!
 //! A [`Container`] has the files of an image in place of the host's, and users of its own.
 //!
@@ -38,13 +38,15 @@
 //! A crash drops the machine's tasks, which kills its guests.
 //!
 //! Reading order: `linux.rs`, `thread.rs`, `scheduler/`, `calls/table.rs`, then `trace/` for the mechanism and `files/` for paths.
+//! `arch/` has all that belongs to one processor.
 //! Structures and error numbers are those of Linux 6.1 and its manual pages, section 2.
 
-#![cfg(all(target_os = "linux", target_arch = "x86_64"))]
+#![cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 
 mod abi;
 mod accounts;
 mod aio;
+mod arch;
 mod binary;
 mod calls;
 mod changes;
@@ -71,6 +73,7 @@ mod linux;
 mod mappings;
 mod observer;
 mod pipe;
+mod probe;
 mod process;
 mod procfs;
 mod random;
@@ -86,6 +89,7 @@ mod timer;
 mod trace;
 mod waits;
 
+pub use arch::machine::{can_hide_rdrand, cpu_model, missing_cpu_features};
 pub use changes::Changes;
 pub use child::{Child, Input, Output};
 pub use code::CodeSite;
@@ -95,11 +99,12 @@ pub use files::{DATA, FolderOrders, HERE, MappedFiles, Project, SDK_FILE, SDK_FO
 pub use gap::Gap;
 pub use hosts::NAME_SERVER;
 pub use limits::Excess;
-pub use linux::{LINUX_VERSION, Linux, check_tracing};
+pub use linux::{LINUX_VERSION, Linux};
 pub use observer::{ChildExit, Observation, Observer, STOP_FAULTS};
+pub use probe::{check_tracing, has_pinned_digest};
 pub use process::Exit;
 pub use scheduler::guest_cpu_time;
 pub use snapshot::MachineSnapshot;
 pub use socket::SharedInterfaces;
-pub use trace::{can_hide_rdrand, cpu_model, missing_cpu_features, once_a_tick};
+pub use trace::once_a_tick;
 pub use waits::{Awaited, ThreadWait};

@@ -23,7 +23,6 @@ use crate::child::{Child, Input, Output};
 use crate::code::{HOOK, HOOK_PATH};
 use crate::command::{Command, StartError, StopSignal};
 use crate::container::Container;
-use crate::credentials::{Ids, USER_ID};
 use crate::descriptor::{Description, DescriptorTable, Object};
 use crate::files::{Caller, Entry, FolderOrders, MappedFiles, Project, WritePosition};
 use crate::kernel::Kernel;
@@ -35,45 +34,13 @@ use crate::process::{Exit, INIT, Inheritance, OUTSIDE, Process};
 use crate::signal::Signal;
 use crate::socket::SharedInterfaces;
 use crate::thread::Thread;
-use crate::trace::{ElfFile, Image, SharedPage, Stop, Tracee, core_file};
+use crate::trace::{Tracee, core_file};
 
 /// The version of the Linux that commands see. It grows with each change that alters their runs.
 pub const LINUX_VERSION: u32 = 4;
 
 /// These ask a program with a terminal for plain text.
 const PLAIN_TERMINAL: [(&str, &str); 2] = [("TERM", "dumb"), ("NO_COLOR", "1")];
-
-/// Supervises a tiny program of our own, up to its first call.
-///
-/// # Errors
-/// The kernel's refusal.
-pub fn check_tracing() -> io::Result<()> {
-    match with_probe(|tracee| tracee.run(0))? {
-        Stop::Fault(_) => Err(io::Error::other("a supervised program did not stop at its system call")),
-        _ => Ok(()),
-    }
-}
-
-/// Starts a tiny program of our own, stopped before its first instruction.
-pub(crate) fn with_probe<T>(work: impl FnOnce(&Tracee) -> nix::Result<T>) -> io::Result<T> {
-    let program = &ElfFile::smallest()?;
-    let ids = Ids::all(USER_ID);
-    let image = Image {
-        program,
-        loader: None,
-        path: "probe".as_ref(),
-        prefix: &[],
-        variable: None,
-        random: [0; 16],
-        user: ids,
-        group: ids,
-    };
-    let tracee = Tracee::spawn(&image, |_| {}, &FILTER, Rc::new(SharedPage::new()?))?;
-    let result = work(&tracee);
-    tracee.kill_process();
-    tracee.reap();
-    Ok(result?)
-}
 
 /// The Linux of one simulated machine. Dropping it kills all its processes.
 pub struct Linux(pub(crate) Rc<Kernel>);
@@ -344,7 +311,7 @@ impl Linux {
         let random = kernel.random.fork();
         let tracee =
             Tracee::spawn(&executable.image(random.bytes()), equip, &FILTER, Rc::clone(&kernel.page))?;
-        kernel.trap_cpuid(&tracee, 0..u64::MAX);
+        kernel.replace_queries(&tracee, 0..u64::MAX);
         let pipes = [(); 3].map(|()| Pipe::new(kernel.next_inode(), &kernel.changes));
         pipes[1].is_terminal.set(command.has_terminal);
         let mut descriptors = DescriptorTable::default();

@@ -10,6 +10,7 @@ use nix::libc;
 use crate::abi::SignalRecord;
 use crate::credentials::USER_ID;
 use crate::process::{ChildEvent, Exit};
+use crate::trace::restorer_address;
 
 pub(crate) const SIGRTMAX: i32 = 64;
 /// From here on, equal signals queue up instead of merging. The C library's is higher.
@@ -18,7 +19,7 @@ const SIGRTMIN: i32 = 32;
 pub(crate) const STOP_SIGNALS: SignalSet =
     bit(libc::SIGSTOP) | bit(libc::SIGTSTP) | bit(libc::SIGTTIN) | bit(libc::SIGTTOU);
 
-/// `sigset_t` of `arch/x86/include/asm/signal.h`. See [`bit`].
+/// `sigset_t` of `include/uapi/asm-generic/signal.h`. See [`bit`].
 pub(crate) type SignalSet = u64;
 
 /// A signal with the details that its handler sees. The fields are those of a [`SignalRecord`].
@@ -125,6 +126,16 @@ pub(crate) enum Disposition {
 }
 
 impl SignalAction {
+    /// The action for the real kernel. Its default restorer lay in the real vDSO, which is gone.
+    pub(crate) fn with_restorer(self) -> Self {
+        /// From `include/uapi/asm/signal.h` of both processors.
+        const SA_RESTORER: u64 = 0x0400_0000;
+        match restorer_address().filter(|_| self.flags & SA_RESTORER == 0) {
+            Some(restorer) => Self { flags: self.flags | SA_RESTORER, restorer: restorer as usize, ..self },
+            None => self,
+        }
+    }
+
     pub(crate) fn disposition(self, number: i32) -> Disposition {
         match (self.handler, number) {
             (libc::SIG_IGN, _) => Disposition::Ignore,

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use nix::libc;
 
+use crate::arch::Sysno;
 use crate::calls;
 use crate::gap::Gap;
 use crate::kernel::Kernel;
@@ -13,7 +14,7 @@ use crate::observer::{Observation, Observer};
 use crate::process::{Exit, Process};
 use crate::random::RandomStreams;
 use crate::scheduler::{Request, Task};
-use crate::signal::{Disposition, PendingSignals, Signal, bit};
+use crate::signal::{Disposition, PendingSignals, Signal, SignalAction, SignalSet, bit};
 use crate::trace::{FIRST_READ_NANOS, Tracee};
 
 /// The room for a thread's name, with its final zero.
@@ -173,6 +174,13 @@ impl Thread {
             && self.tracee.blocked_signals() & bit(signal) == 0
             // Linux drops the handler if the stack has no room for it (`force_sigsegv` in `kernel/signal.c`).
             && self.tracee.caught_signals().is_none_or(|caught| caught & bit(signal) != 0)
+    }
+
+    /// Gives the real kernel the action of a signal, so that it can run the handler.
+    pub(crate) fn set_real_action(&self, signal: i32, action: SignalAction) -> nix::Result<()> {
+        let address = self.tracee.stage(bytemuck::bytes_of(&action.with_restorer()));
+        let arguments = [signal as u64, address, 0, size_of::<SignalSet>() as u64, 0, 0];
+        self.tracee.call(Sysno::rt_sigaction, arguments).map(drop)
     }
 
     fn reset_one_time_handler(&self, signal: i32) {

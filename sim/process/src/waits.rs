@@ -4,9 +4,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use nix::libc;
-use syscalls::Sysno;
 
 use crate::abi::Ptr;
+use crate::arch::Sysno;
+use crate::arch::layouts::call_of;
 use crate::calls::PollFd;
 use crate::descriptor::Object;
 use crate::linux::Linux;
@@ -53,7 +54,7 @@ impl Linux {
 
 fn wait_of(thread: &Thread) -> Option<ThreadWait> {
     let (number, arguments) = thread.call.get()?;
-    let call = Sysno::new(number as usize)?;
+    let call = call_of(number)?;
     let polled = polled_descriptors(thread, call, arguments);
     let is_poll = polled.is_some();
     let descriptors = polled.unwrap_or_else(|| Vec::from_iter(only_descriptor(call, arguments)));

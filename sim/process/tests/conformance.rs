@@ -12,7 +12,7 @@ use seedbed_process::Exit;
 
 use crate::lab::{Lab, PYTHON};
 
-const HELPERS: &str = include_str!("kernel/show.py");
+const HELPERS: &str = concat!(include_str!("kernel/call_numbers.py"), include_str!("kernel/show.py"));
 const RING: &str = include_str!("kernel/ring_calls.py");
 const MANUAL: &str = include_str!("../../../docs/reference/system-calls.md");
 
@@ -63,6 +63,8 @@ fn random_file_calls_match_the_real_kernel() {
 #[test]
 fn scripts_make_every_emulated_call() {
     let mut missing = emulated_calls();
+    // aarch64 lacks the older calls.
+    missing.retain(|name| name.parse::<syscalls::Sysno>().is_ok());
     assert!(missing.len() > 100, "the manual should list the emulated calls: {missing:?}");
     for script in SUBJECTS.iter().chain([&RING]) {
         let Some(lab) = Lab::new(1) else { return };
@@ -98,8 +100,10 @@ fn subject(script: &str) -> String {
 
 /// One text for `python3 -c`, so that the script's user need not be able to read the repository.
 fn program(script: &str, arguments: &[&str]) -> String {
-    let body = Vec::from_iter(script.lines().filter(|line| !line.starts_with("from show import ")));
-    format!("{HELPERS}\nsys.argv += {arguments:?}\n{}\n", body.join("\n"))
+    let text = format!("{HELPERS}\nsys.argv += {arguments:?}\n{script}");
+    let is_import =
+        |line: &str| line.starts_with("from show import ") || line.starts_with("from call_numbers import ");
+    text.split_inclusive('\n').filter(|line| !is_import(line)).collect()
 }
 
 fn compare(program: &str, least_lines: usize) {

@@ -1,13 +1,11 @@
 //! The things that derive from the table of calls: traces, fault points, statuses and the filter.
 
 use std::cell::RefCell;
-use std::io::Write as _;
-use std::process::Command;
 use std::rc::Rc;
 
 use seedbed_process::Exit;
 
-use crate::lab::{Lab, PYTHON};
+use crate::lab::Lab;
 
 /// The trace of a script's calls.
 fn trace(lab: &Lab, script: &str) -> String {
@@ -24,7 +22,8 @@ fn trace_shows_each_argument_by_its_type() {
     let Some(lab) = Lab::new(1) else { return };
     let script = "
 import os, signal, socket
-os.mkdir('d', 0o750)
+os.mkdir('d', 0o750, dir_fd=os.open('.', os.O_RDONLY))
+os.close(3)
 f = os.open('d/f', os.O_RDWR | os.O_CREAT)
 os.writev(f, [b'one', b'two'])
 os.pread(f, 99, 2)
@@ -33,7 +32,7 @@ socket.socket().bind(('127.0.0.1', 7000))
 os.kill(os.getpid(), signal.SIGCHLD)";
     let trace = trace(&lab, script);
     for line in [
-        r#"mkdir("d", 0750) = 0"#,
+        r#"mkdirat(3, "d", 0750) = 0"#,
         r#"openat(AT_FDCWD, "d/f", O_RDWR|O_CLOEXEC|O_CREAT, 0777) = 3"#,
         r#"writev(3, ["one", "two"], 2) = 6"#,
         r#"pread64(3, "etwo", 99, 2) = 4"#,
@@ -109,7 +108,13 @@ fn native_calls_do_not_stop() {
 }
 
 #[test]
+#[cfg(target_arch = "x86_64")]
 fn call_of_32_bits_fails_with_enosys() {
+    use std::io::Write as _;
+    use std::process::Command;
+
+    use crate::lab::PYTHON;
+
     let Some(lab) = Lab::new(1) else { return };
     // The code is `mov eax, 20; int 0x80; ret`, which calls `getpid`.
     let script = "

@@ -14,6 +14,7 @@ use super::{Elf, Function};
 const MAGIC_NUMBERS: [u32; 2] = [0xffff_fff0, 0xffff_fff1];
 
 /// The positions in `pcHeader`.
+const INSTRUCTION_UNIT_AT: usize = 6;
 const COUNT_AT: usize = 8;
 const TEXT_AT: usize = 24;
 const NAMES_AT: usize = 32;
@@ -106,13 +107,14 @@ impl<'a> GoTable<'a> {
         let offset = self.small(entry.record + field).filter(|offset| *offset != 0)?;
         let mut changes = gimli::EndianSlice::new(self.part(VALUES_AT, offset)?, gimli::LittleEndian);
         let mut next = || gimli::leb128::read::unsigned(&mut changes).ok();
+        let unit = u64::from(*self.bytes.get(INSTRUCTION_UNIT_AT)?);
         let mut value = -1_i64;
         let mut end = entry.start;
         while end <= address {
             // The lowest bit is the sign.
             let change = next()?;
             value = value.checked_add((change >> 1) as i64 ^ -((change & 1) as i64))?;
-            end = end.checked_add(next()?)?;
+            end = end.checked_add(next()?.checked_mul(unit)?)?;
         }
         value.try_into().ok()
     }

@@ -2,10 +2,10 @@
 //!
 //! It needs no symbols. An address is always that of the file (`p_vaddr` in elf(5)), wherever a process has mapped it.
 
-mod cpuid;
 mod functions;
 mod go;
 mod places;
+mod queries;
 mod source;
 
 use std::collections::BTreeMap;
@@ -21,7 +21,9 @@ use object::{Endianness, Object, ObjectSegment, ReadCache};
 
 pub(crate) use self::functions::Function;
 pub(crate) use self::places::Places;
+use self::queries::Query;
 pub(crate) use self::source::{Line, Source};
+use crate::arch::CodeUnit;
 
 type Elf<'a> = ElfFile64<'a, Endianness, &'a ReadCache<File>>;
 
@@ -32,7 +34,7 @@ pub(crate) struct Binary {
     /// In the order of their addresses. No two overlap.
     pub(crate) functions: Vec<Function>,
     places: OnceLock<Places>,
-    cpuid_offsets: OnceLock<Vec<u64>>,
+    queries: OnceLock<Vec<Query>>,
     /// Reading debug information is slow, and each run of a shrinking asks for the same addresses.
     sources: Mutex<BTreeMap<u64, source::Source>>,
 }
@@ -51,7 +53,7 @@ impl Binary {
             segments,
             functions,
             places: OnceLock::new(),
-            cpuid_offsets: OnceLock::new(),
+            queries: OnceLock::new(),
             sources: Mutex::default(),
         }
     }
@@ -75,7 +77,7 @@ impl Binary {
         Some(segment.address.wrapping_sub(segment.offsets.start).wrapping_add(offsets.start))
     }
 
-    /// The code within `reach` bytes of an address, and the index of that address in it.
+    /// The code within `reach` bytes of the unit at an address, and the index of that address in it.
     pub(crate) fn code_around(&self, address: u64, reach: u64) -> Option<(Vec<u8>, usize)> {
         self.segments.iter().find_map(|CodeSegment { address: first, offsets }| {
             let offset = offsets.start.checked_add(address.checked_sub(*first)?)?;
@@ -83,7 +85,7 @@ impl Binary {
                 return None;
             }
             let start = offset.saturating_sub(reach).max(offsets.start);
-            let end = offset.saturating_add(reach + 1).min(offsets.end);
+            let end = offset.saturating_add(reach + size_of::<CodeUnit>() as u64).min(offsets.end);
             let mut bytes = vec![0; (end - start) as usize];
             self.file.read_exact_at(&mut bytes, start).ok()?;
             Some((bytes, (offset - start) as usize))
@@ -100,10 +102,9 @@ impl Binary {
         self.places.get_or_init(|| parse(&self.file, find).unwrap_or_default())
     }
 
-    /// The position in the file of each instruction `CPUID`.
-    pub(crate) fn cpuid_offsets(&self) -> &[u64] {
-        let find = |elf: &Elf<'_>| cpuid::find(elf, &self.functions);
-        self.cpuid_offsets.get_or_init(|| parse(&self.file, find).unwrap_or_default())
+    pub(crate) fn queries(&self) -> &[Query] {
+        let find = |elf: &Elf<'_>| queries::find(elf, &self.functions);
+        self.queries.get_or_init(|| parse(&self.file, find).unwrap_or_default())
     }
 
     /// Whether an instruction of a known function begins there. A breakpoint at any other byte would damage the code.

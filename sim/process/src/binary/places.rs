@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use iced_x86::{Decoder, DecoderOptions, Instruction, Mnemonic, OpKind, Register};
 use object::{Object, ObjectSection, ObjectSymbol, ObjectSymbolTable, RelocationTarget};
 
 use super::{Elf, Function};
+use crate::arch::{Instruction, decoding};
 
 /// The beginnings of the names of functions that synchronise threads, in C, C++ and Go.
 const LOCK_FUNCTIONS: &[&str] = &[
@@ -17,6 +17,8 @@ const LOCK_FUNCTIONS: &[&str] = &[
     "mtx_",
     "cnd_",
     "_ZNSt18condition_variable",
+    // GCC makes each atomic operation such a call (`-moutline-atomics`).
+    "__aarch64_",
     "sync.(*",
     "runtime.chansend",
     "runtime.chanrecv",
@@ -47,20 +49,20 @@ pub(super) fn find(elf: &Elf<'_>, functions: &[Function]) -> Places {
     let Some(text) = Code::of(elf, ".text") else { return places };
     for function in functions.iter().filter(|function| !function.is_of_runtime) {
         let instructions = text.instructions(function);
-        let targets = BTreeSet::from_iter(instructions.iter().filter_map(direct_target));
+        let targets = BTreeSet::from_iter(instructions.iter().filter_map(|instruction| instruction.target));
         let mut follows_branch = true;
         let mut has_loaded = false;
         for instruction in &instructions {
-            let address = instruction.ip();
-            let is_split = has_loaded && is_store(instruction);
+            let address = instruction.address;
+            let is_split = has_loaded && instruction.is_store;
             let begins_block = follows_branch || is_split || targets.contains(&address);
-            if is_atomic(instruction) || callee(instruction).is_some_and(|it| callees.contains(&it)) {
+            if instruction.is_atomic || instruction.callee.is_some_and(|it| callees.contains(&it)) {
                 places.locks.push(address);
             } else if begins_block {
                 places.blocks.push(address);
             }
-            has_loaded = is_load(instruction) || has_loaded && !begins_block;
-            follows_branch = may_branch(instruction);
+            has_loaded = instruction.is_load || has_loaded && !begins_block;
+            follows_branch = instruction.may_branch;
         }
     }
     places
@@ -68,7 +70,7 @@ pub(super) fn find(elf: &Elf<'_>, functions: &[Function]) -> Places {
 
 pub(super) fn has_instruction(elf: &Elf<'_>, function: &Function, address: u64) -> bool {
     let instructions = Code::of(elf, ".text").map(|text| text.instructions(function));
-    instructions.iter().flatten().any(|instruction| instruction.ip() == address)
+    instructions.iter().flatten().any(|instruction| instruction.address == address)
 }
 
 /// The content of a section.
@@ -83,17 +85,12 @@ impl<'a> Code<'a> {
         Some(Self { address: section.address(), bytes: section.data().ok()? })
     }
 
-    fn decoder(&self) -> Decoder<'a> {
-        Decoder::with_ip(64, self.bytes, self.address, DecoderOptions::NONE)
-    }
-
     /// Empty if a part of the function is no instruction. Hand-written code may have data in its midst.
     fn instructions(&self, function: &Function) -> Vec<Instruction> {
         let start = (function.addresses.start - self.address) as usize;
         let end = (function.addresses.end - self.address) as usize;
         let bytes = self.bytes.get(start..end).unwrap_or_default();
-        let instructions = Vec::from_iter(Self { address: function.addresses.start, bytes }.decoder());
-        if instructions.iter().any(Instruction::is_invalid) { Vec::new() } else { instructions }
+        decoding::instructions(bytes, function.addresses.start)
     }
 }
 
@@ -111,56 +108,12 @@ fn lock_callees(elf: &Elf<'_>, functions: &[Function]) -> BTreeSet<u64> {
             callees.insert(slot);
         }
     }
-    for stubs in [".plt", ".plt.sec", ".plt.got"].into_iter().filter_map(|name| Code::of(elf, name)) {
-        let mut previous = Instruction::default();
-        for instruction in stubs.decoder() {
-            if callee(&instruction).is_some_and(|slot| callees.contains(&slot)) {
-                let has_landing_pad = previous.mnemonic() == Mnemonic::Endbr64;
-                callees.insert(if has_landing_pad { previous.ip() } else { instruction.ip() });
+    for code in [".plt", ".plt.sec", ".plt.got"].into_iter().filter_map(|name| Code::of(elf, name)) {
+        for stub in decoding::linker_stubs(code.bytes, code.address) {
+            if callees.contains(&stub.slot) {
+                callees.insert(stub.address);
             }
-            previous = instruction;
         }
     }
     callees
-}
-
-fn direct_target(instruction: &Instruction) -> Option<u64> {
-    (instruction.op0_kind() == OpKind::NearBranch64).then(|| instruction.near_branch_target())
-}
-
-/// The target of a call or a jump, or the slot that holds the target.
-fn callee(instruction: &Instruction) -> Option<u64> {
-    if !matches!(instruction.mnemonic(), Mnemonic::Call | Mnemonic::Jmp) {
-        return None;
-    }
-    let slot = instruction.is_ip_rel_memory_operand().then(|| instruction.ip_rel_memory_address());
-    direct_target(instruction).or(slot)
-}
-
-/// Whether it is a call or a conditional jump. The code after any other jump runs only as a target, or is padding.
-fn may_branch(instruction: &Instruction) -> bool {
-    match instruction.mnemonic() {
-        Mnemonic::Call => true,
-        Mnemonic::Jmp => false,
-        _ => direct_target(instruction).is_some(),
-    }
-}
-
-/// An exchange with memory is atomic without the prefix (Intel's manual, volume 2, XCHG).
-fn is_atomic(instruction: &Instruction) -> bool {
-    let exchanges = instruction.mnemonic() == Mnemonic::Xchg && instruction.op0_kind() == OpKind::Memory;
-    instruction.has_lock_prefix() || exchanges
-}
-
-fn is_load(instruction: &Instruction) -> bool {
-    instruction.mnemonic() != Mnemonic::Lea && is_shared_memory(instruction, instruction.op1_kind())
-}
-
-fn is_store(instruction: &Instruction) -> bool {
-    instruction.mnemonic() == Mnemonic::Mov && is_shared_memory(instruction, instruction.op0_kind())
-}
-
-/// Whether an operand is memory that is not addressed through the stack pointer.
-fn is_shared_memory(instruction: &Instruction, operand: OpKind) -> bool {
-    operand == OpKind::Memory && instruction.memory_base() != Register::RSP
 }

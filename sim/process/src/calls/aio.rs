@@ -8,13 +8,13 @@ use nix::errno::Errno;
 use nix::libc;
 use sim::SyncScope;
 use sim::fault::FileCall;
-use syscalls::Sysno;
 
 use super::arguments::{Array, Fd, Flags};
 use super::io::{flags_of_transfer, require_alignment, sync_scope};
 use super::{Call, Exception, Reply, never_restart};
 use crate::abi::{PAGE_BYTES, Ptr, Span};
 use crate::aio::{AioContext, AioEvent, AioRequest, AioWork};
+use crate::arch::Sysno;
 use crate::descriptor::Object;
 
 /// The default of `fs.aio-max-nr`.

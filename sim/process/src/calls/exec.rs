@@ -113,7 +113,7 @@ impl Call<'_> {
     /// Resets what execve(2) does not preserve.
     fn begin_image(&self, thread: &Thread, executable: Executable) {
         let process = &thread.process;
-        self.kernel.trap_cpuid(&thread.tracee, 0..u64::MAX);
+        self.kernel.replace_queries(&thread.tracee, 0..u64::MAX);
         self.close_all(|_, descriptor| descriptor.closes_on_exec);
         thread.set_name(executable.name());
         thread.clear_at_exit.set(0);

@@ -6,11 +6,12 @@ use std::sync::LazyLock;
 use nix::libc;
 use seccompiler::{
     BackendError, BpfProgram, SeccompAction, SeccompCmpArgLen, SeccompCmpOp, SeccompCondition, SeccompFilter,
-    SeccompRule, TargetArch,
+    SeccompRule,
 };
 
 use super::row::{Mark, Row, Status};
 use super::table;
+use crate::arch::layouts::{FILTER_TARGET, number_of};
 use crate::trace::LARGE_BYTES;
 
 pub(crate) static FILTER: LazyLock<BpfProgram> =
@@ -18,16 +19,16 @@ pub(crate) static FILTER: LazyLock<BpfProgram> =
 
 fn compile() -> Result<BpfProgram, BackendError> {
     let mut native = BTreeMap::new();
-    for &number in table::SECTIONS.iter().flat_map(|section| section.calls) {
-        let row = table::row(number).expect("each call of a section has a row");
+    for &call in table::SECTIONS.iter().flat_map(|section| section.calls) {
+        let row = table::row(call).expect("each call of a section has a row");
         let rules = rules(row)?;
         // A call without rules always matches.
-        if row.status == Status::Native || !rules.is_empty() {
-            native.insert(number.id().into(), rules);
+        let is_native = row.status == Status::Native || !rules.is_empty();
+        if is_native && let Some(number) = number_of(call) {
+            native.insert(number as i64, rules);
         }
     }
-    let filter =
-        SeccompFilter::new(native, SeccompAction::Trace(0), SeccompAction::Allow, TargetArch::x86_64)?;
+    let filter = SeccompFilter::new(native, SeccompAction::Trace(0), SeccompAction::Allow, FILTER_TARGET)?;
     let mut program = BpfProgram::try_from(filter)?;
     // The library kills a process for a call of 32 bits. The run would lose its machine, so the call fails instead.
     for instruction in &mut program {

@@ -7,12 +7,13 @@ use bytemuck::{Pod, Zeroable};
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::memfd::MFdFlags;
-use syscalls::Sysno;
 
 use super::arguments::{Array, Flags, Variadic};
 use super::memory::NO_FILE;
 use super::{Call, Patience, Reply, never_restart};
 use crate::abi::{PAGE_BYTES, Ptr, SECOND};
+use crate::arch::Sysno;
+use crate::arch::layouts::SemaphorePadding;
 use crate::credentials::Principal;
 use crate::files::host_errno;
 use crate::ipc::{IpcObject, SEMVMX, Segment, SemaphoreSet, SemaphoreWait};
@@ -54,18 +55,19 @@ struct SegmentStatus {
 }
 const _: () = assert!(size_of::<SegmentStatus>() == size_of::<libc::shmid_ds>());
 
-/// `struct semid64_ds` of `arch/x86/include/uapi/asm/sembuf.h`.
+/// `struct semid64_ds` of `include/uapi/asm-generic/sembuf.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
 struct SetStatus {
     permissions: Permissions,
     operated: u64,
-    padding: u64,
+    padding: SemaphorePadding,
     changed: u64,
-    more_padding: u64,
+    more_padding: SemaphorePadding,
     size: u64,
     unused: [u64; 2],
 }
+const _: () = assert!(size_of::<SetStatus>() == size_of::<libc::semid_ds>());
 
 /// `struct sembuf` of `include/uapi/linux/sem.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]

@@ -88,7 +88,7 @@ impl Call<'_> {
             node: name(&self.kernel.hosts.own_name()),
             release: name(RELEASE),
             version: name("#1"),
-            machine: name("x86_64"),
+            machine: name(std::env::consts::ARCH),
             domain: name("(none)"),
         };
         self.put(result, names)

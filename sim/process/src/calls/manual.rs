@@ -3,10 +3,10 @@
 use std::{env, fs};
 
 use sim::fault::FileCall;
-use syscalls::Sysno;
 
 use super::row::{Mark, Row, Status};
 use super::table::{self, SECTIONS};
+use crate::arch::Sysno;
 
 const UPDATE: &str = "UPDATE_GOLDENFILES=1 cargo test -p seedbed-process --lib";
 

@@ -6,11 +6,11 @@ use std::rc::Rc;
 use nix::errno::Errno;
 use nix::libc;
 use sim::SyncScope;
-use syscalls::Sysno;
 
 use super::arguments::{Fd, Flags};
 use super::{Call, Reply};
 use crate::abi::{PAGE_BYTES, Ptr, Span};
+use crate::arch::Sysno;
 use crate::descriptor::Object;
 use crate::files::Content;
 use crate::mappings::MappedFile;
@@ -51,7 +51,7 @@ impl Call<'_> {
         }
         let address = self.map_object(range, protection, flags, descriptor, offset).await?;
         if protection.has(libc::PROT_EXEC) {
-            self.kernel.trap_cpuid(self.tracee, address..address + range.len);
+            self.kernel.replace_queries(self.tracee, address..address + range.len);
         }
         Ok(address)
     }

@@ -45,7 +45,6 @@ use std::task::Waker;
 use bytemuck::Pod;
 use nix::errno::Errno;
 use nix::libc;
-use syscalls::Sysno;
 
 use self::arguments::Fd;
 pub(crate) use self::filter::FILTER;
@@ -53,6 +52,8 @@ pub(crate) use self::poll::PollFd;
 use self::row::{Mark, Status};
 pub(crate) use self::strace::name as call_name;
 use crate::abi::Ptr;
+use crate::arch::Sysno;
+use crate::arch::layouts::call_of;
 use crate::clock::Deadline;
 use crate::code::{HOOK_DESCRIPTOR, Runtime};
 use crate::credentials::Capability;
@@ -134,7 +135,7 @@ struct Call<'a> {
 pub(crate) async fn answer(kernel: &Rc<Kernel>, thread: &Rc<Thread>, number: u64, arguments: [u64; 6]) {
     let call = Call::new(kernel, thread, Origin::Thread);
     let scheduler = &kernel.scheduler;
-    let known = Sysno::new(number as usize);
+    let known = call_of(number);
     let row = known.and_then(table::row);
     if let Some(known) = known
         && row.is_some_and(|row| row.status == Status::Watched)

@@ -12,13 +12,11 @@ use sim::FileKind;
 use super::arguments::{Fd, Flags, Mode, PathAt};
 use super::{Call, Exception, Reply};
 use crate::abi::{Ptr, Span};
+use crate::arch::layouts::O_LARGEFILE;
 use crate::credentials::Capability;
 use crate::descriptor::Object;
 use crate::files::{Entry, Location, Storage};
 use crate::procfs::KernelFile;
-
-/// The kernel sets it on each file of a program of 64 bits. The C library's is 0.
-const O_LARGEFILE: i32 = 0o100_000;
 
 impl Call<'_> {
     /// Reads a string with its final zero.

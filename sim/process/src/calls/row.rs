@@ -2,10 +2,10 @@
 
 use nix::errno::Errno;
 use sim::fault::FileCall;
-use syscalls::Sysno;
 
 use super::arguments::Argument;
 use super::strace::FinishedCall;
+use crate::arch::Sysno;
 
 /// The calls under one heading of the table.
 pub(super) struct Section {

@@ -4,12 +4,12 @@ use std::cell::Cell;
 
 use nix::errno::Errno;
 use nix::libc;
-use syscalls::Sysno;
 
 use super::arguments::{Fd, Flags, Pid, Selector, SignalNumber};
 use super::descriptors::CREATION_FLAGS;
 use super::{Call, Exception, Reply, never_restart};
 use crate::abi::{Ptr, SignalRecord};
+use crate::arch::Sysno;
 use crate::clock::Deadline;
 use crate::descriptor::Object;
 use crate::process::INIT;
@@ -32,7 +32,7 @@ impl Call<'_> {
         let before = process.action(signal);
         if !new.is_null() {
             let action = self.tracee.load(new)?;
-            self.tracee.call(Sysno::rt_sigaction, [signal as u64, new.address, 0, SET_BYTES, 0, 0])?;
+            self.thread.set_real_action(signal, action)?;
             process.state.borrow_mut().actions.insert(signal, action);
             // POSIX drops a pending signal that becomes ignored, even if it is blocked.
             if action.disposition(signal) == Disposition::Ignore {

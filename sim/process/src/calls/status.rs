@@ -10,34 +10,12 @@ use super::arguments::{Flags, Mode, PathAt};
 use super::io::DIRECT_ALIGNMENT;
 use super::{Call, Reply};
 use crate::abi::{PAGE_BYTES, Ptr, SECOND, Timespec};
+use crate::arch::layouts::Stat;
 use crate::clock::start_nanos;
 use crate::files::{Entry, Metadata, device};
 use crate::procfs::CGROUP_FOLDER;
 
 const LOOKUP_FLAGS: i32 = libc::AT_SYMLINK_NOFOLLOW | libc::AT_EMPTY_PATH | libc::AT_NO_AUTOMOUNT;
-
-/// `struct stat` of `arch/x86/include/uapi/asm/stat.h`.
-#[derive(Clone, Copy, Pod, Zeroable)]
-#[repr(C)]
-pub(super) struct Stat {
-    device: u64,
-    inode: u64,
-    links: u64,
-    mode: u32,
-    user: u32,
-    group: u32,
-    padding: u32,
-    represented_device: u64,
-    size: u64,
-    block_bytes: u64,
-    /// In units of 512 bytes.
-    blocks: u64,
-    accessed: Timespec,
-    modified: Timespec,
-    changed: Timespec,
-    unused: [u64; 3],
-}
-const _: () = assert!(size_of::<Stat>() == size_of::<libc::stat>());
 
 /// `struct statfs` of `include/uapi/asm-generic/statfs.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
@@ -101,13 +79,13 @@ impl From<Metadata> for Stat {
         Self {
             device: metadata.device,
             inode: metadata.inode,
-            links: metadata.links.into(),
+            links: metadata.links as _,
             mode: metadata.mode(),
             user: attributes.user,
             group: attributes.group,
             represented_device: metadata.represented_device,
             size: metadata.size,
-            block_bytes: PAGE_BYTES,
+            block_bytes: PAGE_BYTES as _,
             blocks: metadata.allocated / 512,
             accessed: timespec(attributes.accessed),
             modified: timespec(attributes.modified),

@@ -3,20 +3,19 @@
 use bytemuck::Pod;
 use nix::errno::Errno;
 use nix::libc;
-use syscalls::Sysno;
 
 use super::arguments::Array;
 use super::row::Row;
 use super::{Call, table};
 use crate::abi::{Ptr, Span};
+use crate::arch::layouts::call_of;
 
 /// strace's default limit for strings.
 const STRING_BYTES_MAX: u64 = 32;
 
 /// The name of a call, or its number.
 pub(crate) fn name(number: u64) -> String {
-    Sysno::new(number as usize)
-        .map_or_else(|| format!("syscall_{number:#x}"), |known| known.name().to_owned())
+    call_of(number).map_or_else(|| format!("syscall_{number:#x}"), |known| known.name().to_owned())
 }
 
 impl Call<'_> {
@@ -28,7 +27,7 @@ impl Call<'_> {
         result: Option<nix::Result<u64>>,
     ) -> String {
         let finished = FinishedCall { call: self, result: result.and_then(Result::ok) };
-        let shown = match Sysno::new(number as usize).and_then(table::row) {
+        let shown = match call_of(number).and_then(table::row) {
             Some(row) => finished.arguments(row, &arguments),
             None => arguments.map(plain).join(", "),
         };

@@ -34,6 +34,7 @@ use super::users::CapabilityWords;
 use super::*;
 use crate::abi::*;
 use crate::aio::AioEvent;
+use crate::arch::layouts::Stat;
 use crate::credentials::Principal::{Group, User};
 use crate::epoll::EpollEvent;
 use crate::signal::{SignalAction, SignalSet};
@@ -194,10 +195,10 @@ table! { |call|
 }
 
 "Attributes" {
-    stat(path: Path, result: Ptr<status::Stat>) => emulated(call.stat(path, result, Flags::NONE));
-    lstat(path: Path, result: Ptr<status::Stat>) => emulated(call.stat(path, result, NO_FOLLOW));
-    newfstatat(path: PathAt, result: Ptr<status::Stat>, flags: Flags) => emulated(call.stat(path, result, flags));
-    fstat(fd: Fd, result: Ptr<status::Stat>) => emulated(call.put_required(result, call.status_of(call.any_description(fd)?.metadata())));
+    stat(path: Path, result: Ptr<Stat>) => emulated(call.stat(path, result, Flags::NONE));
+    lstat(path: Path, result: Ptr<Stat>) => emulated(call.stat(path, result, NO_FOLLOW));
+    newfstatat(path: PathAt, result: Ptr<Stat>, flags: Flags) => emulated(call.stat(path, result, flags));
+    fstat(fd: Fd, result: Ptr<Stat>) => emulated(call.put_required(result, call.status_of(call.any_description(fd)?.metadata())));
     statx(path: PathAt, flags: Flags, wanted: Flags, result: Ptr<status::ExtendedStat>)
         => emulated(call.statx(path, flags, wanted, result));
     statfs(path: Path, result: Ptr<status::StatFs>) => emulated(call.statfs(&call.resolve(path, Flags::NONE)?, result));

@@ -8,12 +8,14 @@ use std::collections::BTreeSet;
 
 use super::files::{CodeFiles, Point};
 use crate::abi::PAGE_BYTES;
-use crate::trace::{INT3, Tracee};
+use crate::arch::CodeUnit;
+use crate::arch::breakpoints::BREAKPOINT;
+use crate::trace::Tracee;
 
 /// The bytes that are compared on each side.
 const REACH: u64 = 256;
-/// With fewer equal bytes, the trap counts as the guest's own.
-const EQUAL_BYTES_MIN: usize = 16;
+/// With fewer equal units of code, the trap counts as the guest's own.
+const EQUAL_UNITS_MIN: usize = 16;
 
 /// A breakpoint in a copy.
 #[derive(Clone, Copy)]
@@ -21,22 +23,28 @@ pub(super) struct CopiedPoint {
     pub(super) point: Point,
     /// In the guest's memory.
     pub(super) address: u64,
-    /// The byte that it has replaced.
-    pub(super) byte: u8,
+    /// The code that it has replaced.
+    pub(super) former: CodeUnit,
 }
 
-/// The code around one byte.
+/// The code around one unit.
 struct Window {
-    bytes: Vec<u8>,
-    /// The index of that byte.
+    units: Vec<CodeUnit>,
+    /// The index of that unit.
     centre: usize,
 }
 
 impl Window {
+    /// `None` if the bytes end before the unit at `centre`.
+    fn new(bytes: &[u8], centre: usize) -> Option<Self> {
+        let this = Self { units: bytes.as_chunks().0.to_vec(), centre: centre / BREAKPOINT.len() };
+        (this.centre < this.units.len()).then_some(this)
+    }
+
     fn in_memory(tracee: &Tracee, address: u64) -> Option<Self> {
         let from = |centre: u64| {
-            let bytes = tracee.read_some(address - centre, (centre + 1 + REACH) as usize);
-            (bytes.len() as u64 > centre).then_some(Self { bytes, centre: centre as usize })
+            let bytes = tracee.read_some(address - centre, (centre + REACH) as usize + BREAKPOINT.len());
+            Self::new(&bytes, centre as usize)
         };
         // The page before may be unmapped.
         from(REACH.min(address)).or_else(|| from(REACH.min(address % PAGE_BYTES)))
@@ -44,18 +52,18 @@ impl Window {
 
     fn in_file(files: &CodeFiles, point: Point) -> Option<Self> {
         let (bytes, centre) = files[point.file].binary()?.code_around(point.address, REACH)?;
-        Some(Self { bytes, centre })
+        Self::new(&bytes, centre)
     }
 
-    fn byte(&self) -> u8 {
-        self.bytes[self.centre]
+    fn unit(&self) -> CodeUnit {
+        self.units[self.centre]
     }
 
-    /// How many bytes are equal, up to the first difference on each side.
+    /// How many units are equal, up to the first difference on each side.
     fn likeness(&self, original: &Self) -> Likeness {
         let before =
-            self.bytes[..self.centre].iter().rev().zip(original.bytes[..original.centre].iter().rev());
-        let after = self.bytes[self.centre + 1..].iter().zip(&original.bytes[original.centre + 1..]);
+            self.units[..self.centre].iter().rev().zip(original.units[..original.centre].iter().rev());
+        let after = self.units[self.centre + 1..].iter().zip(&original.units[original.centre + 1..]);
         let [before, after] = [Likeness::of(before), Likeness::of(after)];
         Likeness { equal: before.equal + after.equal, is_whole: before.is_whole && after.is_whole }
     }
@@ -63,15 +71,15 @@ impl Window {
 
 struct Likeness {
     equal: usize,
-    /// Whether no byte differs.
+    /// Whether no unit differs.
     is_whole: bool,
 }
 
 impl Likeness {
-    fn of<'a>(pairs: impl Iterator<Item = (&'a u8, &'a u8)>) -> Self {
+    fn of<'a>(pairs: impl Iterator<Item = (&'a CodeUnit, &'a CodeUnit)>) -> Self {
         let mut equal = 0;
         // The copy may hold further breakpoints.
-        for (copied, original) in pairs.filter(|(copied, _)| **copied != INT3) {
+        for (copied, original) in pairs.filter(|(copied, _)| **copied != BREAKPOINT) {
             if copied != original {
                 return Self { equal, is_whole: false };
             }
@@ -88,12 +96,12 @@ pub(super) fn find(
     address: u64,
     earlier: Option<CopiedPoint>,
 ) -> Option<CopiedPoint> {
-    let copy = Window::in_memory(tracee, address).filter(|copy| copy.byte() == INT3)?;
+    let copy = Window::in_memory(tracee, address).filter(|copy| copy.unit() == BREAKPOINT)?;
     let compare = |point: Point| {
         let original = Window::in_file(files, point)?;
         let likeness = copy.likeness(&original);
-        let found = CopiedPoint { point, address, byte: original.byte() };
-        (likeness.equal >= EQUAL_BYTES_MIN).then_some((likeness, found))
+        let found = CopiedPoint { point, address, former: original.unit() };
+        (likeness.equal >= EQUAL_UNITS_MIN).then_some((likeness, found))
     };
     // One copy holds many breakpoints, and a search reads the surroundings of every point.
     let in_same_copy = earlier.and_then(|earlier| {
@@ -105,5 +113,5 @@ pub(super) fn find(
         points.into_iter().filter_map(compare).min_by_key(|(likeness, _)| Reverse(likeness.equal))
     })?;
     // The file may have a trap of its own there.
-    Some(found).filter(|found| found.byte != INT3)
+    Some(found).filter(|found| found.former != BREAKPOINT)
 }

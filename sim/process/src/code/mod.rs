@@ -24,10 +24,10 @@
 
 mod copies;
 mod coverage;
-mod cpuid;
 mod files;
 mod java;
 mod python;
+mod queries;
 mod routine;
 mod runtime;
 mod site;

@@ -10,7 +10,9 @@ use super::copies::{self, CopiedPoint};
 use super::files::{CodeFiles, Point};
 use super::python::PythonHook;
 use super::runtime::Runtime;
-use crate::trace::{INT3, Region, Tracee};
+use crate::arch::CodeUnit;
+use crate::arch::breakpoints::BREAKPOINT;
+use crate::trace::{Region, Tracee};
 
 /// `fork` copies it, `vfork` shares it, and `exec` begins a new one.
 #[derive(Clone, Default)]
@@ -18,8 +20,8 @@ pub(crate) struct AddressSpace {
     mappings: Vec<CodeMapping>,
     /// Whether `mappings` agrees with the real memory map.
     is_current: bool,
-    /// The byte that each breakpoint has replaced, by its address in memory.
-    breakpoints: BTreeMap<u64, u8>,
+    /// The code that each breakpoint has replaced, by its address in memory.
+    breakpoints: BTreeMap<u64, CodeUnit>,
     /// A copy of a breakpoint may outlive it.
     has_planted: bool,
     latest_copy: Option<CopiedPoint>,
@@ -60,9 +62,9 @@ impl AddressSpace {
             |it: &mut CodeMapping| it.addresses.start < range.end && range.start < it.addresses.end;
         for CodeMapping { addresses, .. } in self.mappings.extract_if(.., overlaps) {
             self.is_current = false;
-            for (address, byte) in self.breakpoints.extract_if(addresses, |_, _| true) {
+            for (address, former) in self.breakpoints.extract_if(addresses, |_, _| true) {
                 // This fails only if the process has died, which its next resumption reports.
-                let _ = tracee.replace_code(address, byte);
+                let _ = tracee.replace_code(address, former);
             }
         }
     }
@@ -115,7 +117,7 @@ impl AddressSpace {
 
     pub(super) fn plant(&mut self, tracee: &Tracee, address: u64) -> nix::Result<()> {
         if let Entry::Vacant(free) = self.breakpoints.entry(address) {
-            free.insert(tracee.replace_code(address, INT3)?);
+            free.insert(tracee.replace_code(address, BREAKPOINT)?);
             self.has_planted = true;
         }
         Ok(())
@@ -123,8 +125,8 @@ impl AddressSpace {
 
     /// Removes the breakpoint at an address, and returns its point. `None` if there is no breakpoint of ours.
     pub(super) fn remove(&mut self, tracee: &Tracee, address: u64) -> nix::Result<Option<Point>> {
-        let Some(byte) = self.breakpoints.remove(&address) else { return Ok(None) };
-        tracee.replace_code(address, byte)?;
+        let Some(former) = self.breakpoints.remove(&address) else { return Ok(None) };
+        tracee.replace_code(address, former)?;
         Ok(Some(self.point_at(address).expect("a breakpoint lies in a mapping of code")))
     }
 
@@ -135,7 +137,7 @@ impl AddressSpace {
         }
         let copy = copies::find(tracee, files, address, self.latest_copy)?;
         // ptrace cannot write to shared memory that is read-only.
-        tracee.replace_code(address, copy.byte).ok()?;
+        tracee.replace_code(address, copy.former).ok()?;
         self.latest_copy = Some(copy);
         Some(copy.point)
     }

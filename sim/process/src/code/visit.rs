@@ -1,11 +1,10 @@
 //! Handles a thread that has hit a breakpoint.
 
 use nix::libc;
-use syscalls::Sysno;
 
 use super::Point;
 use crate::kernel::Kernel;
-use crate::signal::{SignalSet, bit};
+use crate::signal::bit;
 use crate::thread::Thread;
 use crate::trace::Stop;
 
@@ -95,9 +94,7 @@ impl<'a> Breakpoints<'a> {
             tracee.set_blocked_signals(tracee.blocked_signals() | bit(libc::SIGTRAP))?;
         }
         if action.is_ignoring() || self.blocks_traps && !action.is_default() {
-            let address = self.kernel.page.stage(bytemuck::bytes_of(&action));
-            let arguments = [libc::SIGTRAP as u64, address, 0, size_of::<SignalSet>() as u64, 0, 0];
-            tracee.at_fault(|| tracee.call(Sysno::rt_sigaction, arguments))?;
+            tracee.at_fault(|| self.thread.set_real_action(libc::SIGTRAP, action))?;
         }
         Ok(())
     }

@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 
 use nix::libc;
-use syscalls::Sysno;
 
 use super::Mappings;
 use crate::abi::PAGE_BYTES;
+use crate::arch::Sysno;
 use crate::thread::Thread;
 
 /// The pages of a process that it takes for writable, and that are read-only.

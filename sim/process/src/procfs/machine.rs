@@ -2,6 +2,7 @@
 
 use super::{CGROUP_FOLDER, KernelFile};
 use crate::abi::SECOND;
+use crate::arch::machine;
 use crate::clock::TICK_NANOS;
 use crate::files::device;
 use crate::inotify::QUEUED_EVENTS_MAX;
@@ -9,7 +10,6 @@ use crate::kernel::{Kernel, RELEASE};
 use crate::limits::THREADS_MAX;
 use crate::resources::DESCRIPTORS_MAX;
 use crate::socket::{EPHEMERAL_PORTS, SOMAXCONN};
-use crate::trace;
 
 const CORES: &str = "/sys/devices/system/cpu";
 
@@ -115,13 +115,7 @@ fn uuid(bytes: [u8; 16]) -> String {
 
 fn processors(kernel: &Kernel) -> String {
     let cores = kernel.cores.get();
-    let shared = trace::cpu_description();
-    let entry = |core| {
-        format!(
-            "processor\t: {core}\n{shared}physical id\t: 0\nsiblings\t: {cores}\ncore id\t\t: {core}\ncpu cores\t: {cores}\n"
-        )
-    };
-    Vec::from_iter((0..cores).map(entry)).join("\n")
+    Vec::from_iter((0..cores).map(|core| machine::core_description(core, cores))).join("\n")
 }
 
 /// Half of the memory is always free. The real use differs between hosts.

@@ -9,6 +9,7 @@ use nix::libc;
 
 use super::{KernelFile, machine, network};
 use crate::abi::PAGE_BYTES;
+use crate::arch::layouts::FURTHER_MAP_DETAILS;
 use crate::clock::TICK_NANOS;
 use crate::credentials::Ids;
 use crate::descriptor::{Description, Descriptor};
@@ -187,7 +188,8 @@ impl Task {
     fn map_details(&self, kernel: &Kernel) -> String {
         let entry = |region: &Region| {
             let size = (region.addresses.end - region.addresses.start) >> 10;
-            format!("{}Size: {size} kB\nRss: 0 kB\nPss: 0 kB\nSwap: 0 kB\n", line_of_map(kernel, region))
+            let line = line_of_map(kernel, region);
+            format!("{line}Size: {size} kB\nRss: 0 kB\nPss: 0 kB\n{FURTHER_MAP_DETAILS}Swap: 0 kB\n")
         };
         self.regions().iter().map(entry).collect()
     }

@@ -1,9 +1,11 @@
 //! The computing of one thread, from its resumption to its next interruption.
 
+use std::cell::Cell;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use nix::libc;
+use nix::time::ClockId;
 use sim::code::TapedStall;
 
 use super::loops::TURNS_MAX;
@@ -13,6 +15,15 @@ use crate::kernel::Kernel;
 use crate::limits::SPIN_MAX;
 use crate::thread::Thread;
 use crate::trace::{Stop, WATCHDOG_PERIOD};
+
+thread_local! {
+    /// The CPU time that the latest examination of a thread has cost the supervisor.
+    static EXAMINATION_TIME: Cell<Duration> = const { Cell::new(Duration::ZERO) };
+}
+
+fn own_cpu_time() -> nix::Result<Duration> {
+    ClockId::CLOCK_THREAD_CPUTIME_ID.now().map(Duration::from)
+}
 
 /// Why a slice has ended.
 pub(super) enum Interruption {
@@ -103,10 +114,13 @@ impl<'a> Slice<'a> {
         // examinations get rarer, so that they slow no computation much.
         let has_spun = &self.kernel.scheduler.has_spun;
         let is_due = if periods == 0 { has_spun.get() } else { periods.is_power_of_two() };
-        if !is_due {
+        // Under an emulator, one examination takes many periods.
+        if !is_due || self.computed < EXAMINATION_TIME.get() {
             return Ok(Step::Resume);
         }
+        let before = own_cpu_time()?;
         let stop = self.thread.tracee.park()?;
+        EXAMINATION_TIME.set(own_cpu_time()?.saturating_sub(before).min(SPIN_MAX / 8));
         has_spun.update(|before| before || matches!(stop, Some(Stop::Spin(_))));
         Ok(stop.map_or(Step::Resume, Step::Reached))
     }
@@ -160,7 +174,9 @@ impl<'a> Slice<'a> {
         let passes = self.passes.entry(taped.address).or_default();
         if *passes < taped.passes {
             *passes += 1;
-            // Linux has set the flag that lets the instruction run (`hw_breakpoint_handler`).
+            if let Some(stop) = self.thread.tracee.pass_debug_register(taped.address)? {
+                return Ok(Step::Reached(stop));
+            }
             self.breakpoints.restore_signal()?;
             return Ok(Step::Resume);
         }

@@ -8,7 +8,8 @@ use std::sync::LazyLock;
 
 use sim::code::{StallTape, TapedStall};
 
-use crate::linux::with_probe;
+use crate::arch::stubs::CALL;
+use crate::probe::with_program;
 use crate::trace::Tracee;
 
 /// All machines of a run share one tape. A machine without a tape draws its stalls, and records nothing.
@@ -54,6 +55,7 @@ impl TapeDeck {
 
 /// An emulator may accept an address, and never trap there. Each true race would then seem to be the fault of breakpoints.
 fn has_debug_registers() -> bool {
-    static WORKS: LazyLock<bool> = LazyLock::new(|| with_probe(Tracee::traps_at_register).unwrap_or(false));
+    static WORKS: LazyLock<bool> =
+        LazyLock::new(|| with_program(&CALL, |tracee, _| tracee.traps_at_register()).unwrap_or(false));
     *WORKS
 }

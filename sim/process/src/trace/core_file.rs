@@ -8,11 +8,12 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
 use bytemuck::{Pod, Zeroable, bytes_of};
-use nix::libc::{self, user_regs_struct};
+use nix::libc;
 
 use super::Tracee;
 use super::elf::{self, Segment};
 use crate::abi::{PAGE_BYTES, Timeval};
+use crate::arch::registers::{RegisterWords, Registers};
 
 /// Memory is copied in parts of this size. A part of zeros becomes a hole.
 const PART_BYTES: u64 = 64 << 10;
@@ -40,8 +41,7 @@ struct ThreadStatus {
     group: i32,
     session: i32,
     cpu_times: [Timeval; 4],
-    /// In the order of `struct user_regs_struct`.
-    registers: [u64; 27],
+    registers: RegisterWords,
     has_float_registers: u32,
     end_padding: u32,
 }
@@ -53,13 +53,8 @@ fn note(kind: i32, content: &[u8]) -> Vec<u8> {
 }
 
 /// A [`ThreadStatus`] with a thread's id and registers.
-fn status(id: i32, it: user_regs_struct) -> Vec<u8> {
-    #[rustfmt::skip]
-    let registers = [
-        it.r15, it.r14, it.r13, it.r12, it.rbp, it.rbx, it.r11, it.r10, it.r9, it.r8, it.rax, it.rcx, it.rdx, it.rsi,
-        it.rdi, it.orig_rax, it.rip, it.cs, it.eflags, it.rsp, it.ss, it.fs_base, it.gs_base, it.ds, it.es, it.fs, it.gs,
-    ];
-    bytes_of(&ThreadStatus { id, registers, ..ThreadStatus::zeroed() }).to_vec()
+fn status(id: i32, registers: Registers) -> Vec<u8> {
+    bytes_of(&ThreadStatus { id, registers: registers.words(), ..ThreadStatus::zeroed() }).to_vec()
 }
 
 /// `threads` are those of one process, each with the id that the guest sees.

@@ -3,6 +3,8 @@
 use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::libc;
 
+use crate::arch::layouts::ELF_MACHINE;
+
 /// `Elf64_Ehdr` of `include/uapi/linux/elf.h`.
 #[derive(Clone, Copy, Pod, Zeroable)]
 #[repr(C)]
@@ -55,12 +57,12 @@ pub(super) fn headers_len(segments: usize) -> u64 {
     (size_of::<FileHeader>() + segments * size_of::<SegmentHeader>()) as u64
 }
 
-/// The start of a file for x86-64 without sections: its header, and then those of its segments.
+/// The start of a file without sections: its header, and then those of its segments.
 pub(super) fn headers(file_kind: u16, entry: u64, segments: &[Segment]) -> Vec<u8> {
     let header = FileHeader {
         identity: *b"\x7fELF\x02\x01\x01\0\0\0\0\0\0\0\0\0",
         kind: file_kind,
-        machine: libc::EM_X86_64,
+        machine: ELF_MACHINE,
         version: libc::EV_CURRENT,
         entry,
         segments_at: size_of::<FileHeader>() as u64,

@@ -14,18 +14,14 @@ use bytemuck::Pod;
 use nix::errno::Errno;
 use nix::libc;
 use nix::sys::memfd::{MFdFlags, memfd_create};
-use syscalls::Sysno;
 
 use super::Tracee;
 use super::elf::{self, FileHeader, Segment, SegmentHeader};
 use crate::abi::PAGE_BYTES;
+use crate::arch::Sysno;
+use crate::arch::layouts::{ADDRESS_END, ELF_MACHINE, PROGRAM_BASE};
+use crate::arch::stubs::CALL;
 use crate::credentials::Ids;
-
-/// The address of a position-independent program without randomisation (`ELF_ET_DYN_BASE`).
-const PROGRAM_BASE: u64 = 0x5555_5555_4000;
-/// No segment of a file may end beyond this address, so sums of addresses cannot overflow.
-const ADDRESS_MAX: u64 = 1 << 47;
-const SYSCALL: [u8; 2] = [0x0f, 0x05];
 
 /// A binary that is about to run.
 pub(crate) struct Image<'a> {
@@ -78,7 +74,7 @@ impl ElfFile {
     pub(crate) fn read(file: Rc<File>) -> nix::Result<Self> {
         let header: FileHeader = read_array(&file, 0, 1)?[0];
         let is_native = header.identity.starts_with(b"\x7fELF\x02")
-            && header.machine == libc::EM_X86_64
+            && header.machine == ELF_MACHINE
             && matches!(header.kind, libc::ET_EXEC | libc::ET_DYN)
             && usize::from(header.segment_header_bytes) == size_of::<SegmentHeader>();
         if !is_native {
@@ -92,14 +88,15 @@ impl ElfFile {
                 && it.offset % PAGE_BYTES == it.address % PAGE_BYTES;
             (is_in_file || it.file_bytes == 0)
                 && it.file_bytes <= it.memory_bytes
-                && it.address.saturating_add(it.memory_bytes) < ADDRESS_MAX
+                // So sums of addresses cannot overflow.
+                && it.address.saturating_add(it.memory_bytes) < ADDRESS_END
         };
         if this.loaded().all(is_sound) && !this.pages().is_empty() { Ok(this) } else { Err(Errno::ENOEXEC) }
     }
 
-    /// A program that makes one call.
-    pub(crate) fn smallest() -> nix::Result<Self> {
-        Self::read(Rc::new(stub_at(PROGRAM_BASE, libc::PF_R | libc::PF_W)?))
+    /// A program that has only this code.
+    pub(crate) fn of_code(code: &[u8]) -> nix::Result<Self> {
+        Self::read(Rc::new(small_program(code, PROGRAM_BASE, libc::PF_R | libc::PF_W)?))
     }
 
     fn segments_of(&self, kind: u32) -> impl Iterator<Item = &SegmentHeader> {
@@ -144,10 +141,10 @@ impl ElfFile {
     }
 }
 
-/// A program of one page, which begins with a call.
-fn stub_at(address: u64, stack_flags: u32) -> nix::Result<File> {
+/// A program of one page.
+fn small_program(code: &[u8], address: u64, stack_flags: u32) -> nix::Result<File> {
     let code_at = elf::headers_len(2);
-    let len = code_at + SYSCALL.len() as u64;
+    let len = code_at + code.len() as u64;
     let segments = [
         Segment {
             kind: libc::PT_LOAD,
@@ -160,7 +157,7 @@ fn stub_at(address: u64, stack_flags: u32) -> nix::Result<File> {
         Segment { kind: libc::PT_GNU_STACK, flags: stack_flags, offset: 0, address: 0, len: 0, align: 0 },
     ];
     let mut bytes = elf::headers(libc::ET_EXEC, address + code_at, &segments);
-    bytes.extend(SYSCALL);
+    bytes.extend(code);
     let file = memfd_create("stub", MFdFlags::MFD_CLOEXEC)?;
     nix::unistd::write(&file, &bytes)?;
     Ok(file.into())
@@ -170,7 +167,7 @@ impl Image<'_> {
     /// The file that the real kernel starts. It lies just after the program, so the heap begins there.
     pub(super) fn stub(&self) -> nix::Result<File> {
         let stack = self.program.segments_of(libc::PT_GNU_STACK).next();
-        stub_at(self.stub_address(), stack.map_or(libc::PF_R | libc::PF_W, |stack| stack.flags))
+        small_program(&CALL, self.stub_address(), stack.map_or(libc::PF_R | libc::PF_W, |stack| stack.flags))
     }
 
     fn stub_address(&self) -> u64 {

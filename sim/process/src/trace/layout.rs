@@ -5,28 +5,28 @@
 
 use nix::errno::Errno;
 use nix::libc;
-use syscalls::Sysno;
 
 use super::Tracee;
 use crate::abi::PAGE_BYTES;
+use crate::arch::Sysno;
+use crate::arch::layouts::{ADDRESS_END, MAP_PLACED};
 
 /// A mapping of at least this length covers a huge page, once it is rounded up to pages.
 pub(crate) const LARGE_BYTES: u64 = (2 << 20) - PAGE_BYTES + 1;
 /// Large mappings lie below this address. That leaves 64 GiB above to the stack and the small ones.
-const LARGE_TOP: u64 = 0x7ff0_0000_0000;
+const LARGE_TOP: u64 = ADDRESS_END - (64 << 30);
 /// The usual `vm.mmap_min_addr`.
 const ADDRESS_MIN: u64 = 64 << 10;
 
 impl Tracee {
     /// Runs `mmap`.
     pub(crate) fn mmap(&self, arguments: [u64; 6]) -> nix::Result<u64> {
-        const HAS_PLACE: i32 = libc::MAP_FIXED | libc::MAP_FIXED_NOREPLACE | libc::MAP_32BIT;
         let [hint, len, rights, flags, descriptor, offset] = arguments;
         // Only some hosts have reserved huge pages, so the machine has none.
         if flags & libc::MAP_HUGETLB as u64 != 0 {
             return Err(Errno::ENOMEM);
         }
-        if len < LARGE_BYTES || flags & HAS_PLACE as u64 != 0 {
+        if len < LARGE_BYTES || flags & MAP_PLACED as u64 != 0 {
             return self.call(Sysno::mmap, arguments);
         }
         let address = self.find_room(hint, len)?;

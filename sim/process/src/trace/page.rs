@@ -12,13 +12,13 @@ use super::vdso;
 use crate::abi::PAGE_BYTES;
 
 /// Far below the stack and the mappings that the kernel places.
-pub(super) const PAGE_ADDRESS: u64 = 0x6f00_0000_0000;
-pub(super) const MONOTONIC_AT: u64 = 0;
+pub(crate) const PAGE_ADDRESS: u64 = 0x6f00_0000_0000;
+pub(crate) const MONOTONIC_AT: u64 = 0;
 /// The wall clock minus the monotonic one.
-pub(super) const WALL_OFFSET_AT: u64 = 8;
-pub(super) const BUDGET_AT: u64 = 16;
+pub(crate) const WALL_OFFSET_AT: u64 = 8;
+pub(crate) const BUDGET_AT: u64 = 16;
 /// The time that the next read of a clock takes.
-pub(super) const STEP_AT: u64 = 24;
+pub(crate) const STEP_AT: u64 = 24;
 const SCRATCH_AT: u64 = 64;
 /// The scratch area must hold the addresses of a script's arguments.
 pub(super) const VDSO_AT: u64 = 1 << 20;
@@ -28,7 +28,7 @@ pub(super) const SCRATCH_BYTES: usize = (VDSO_AT - SCRATCH_AT) as usize;
 pub(crate) const FIRST_READ_NANOS: u64 = 100;
 /// Each further read takes an eighth longer, up to this. Computing takes no time, so a loop that doubles its work until
 /// the clock has moved far enough would otherwise never end. .NET starts with such a loop.
-pub(super) const READ_NANOS_MAX: u64 = 16_000;
+pub(crate) const READ_NANOS_MAX: u64 = 16_000;
 /// How often a thread may read a clock before it must stop.
 const READS_MAX: u64 = 200;
 
@@ -61,7 +61,7 @@ impl SharedPage {
     }
 
     /// Reads the monotonic clock on behalf of a thread.
-    pub(super) fn tick(&self) -> u64 {
+    pub(crate) fn tick(&self) -> u64 {
         let step = self.step();
         self.clocks.at(STEP_AT).store(READ_NANOS_MAX.min(step + step / 8), Relaxed);
         self.clocks.at(MONOTONIC_AT).fetch_add(step, Relaxed).wrapping_add(step)

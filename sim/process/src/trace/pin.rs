@@ -9,7 +9,7 @@ use std::rc::{Rc, Weak};
 use nix::sched::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 use nix::unistd::Pid;
 
-use super::traps::GuestTraps;
+use crate::arch::traps::GuestTraps;
 
 thread_local! {
     static CURRENT: RefCell<Weak<CorePin>> = const { RefCell::new(Weak::new()) };

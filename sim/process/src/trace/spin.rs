@@ -7,26 +7,20 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use nix::errno::Errno;
-use nix::libc::user_regs_struct;
-use nix::sys::ptrace;
 
 use super::stores::StoreLog;
 use super::{Stop, Tracee};
+use crate::arch::registers::{ComputedRegisters, Registers, float_registers};
 
 /// The most instructions in one turn.
 const TURN_MAX: usize = 300;
-/// The flags that instructions compute (Intel's manual, volume 1, §3.4.3.1).
-const STATUS_FLAGS: u64 = 0x8d5;
 /// The instructions that are sampled in a loop whose turns differ. Each takes about 10 µs.
 const SAMPLE_STEPS: usize = 100_000;
-
-/// The instruction pointer, and then the other registers.
-type Registers = [u64; 18];
 
 /// The result of stepping a thread.
 enum Turn {
     /// The registers after each instruction. The last are those from before the first.
-    Closed(Vec<Registers>),
+    Closed(Vec<ComputedRegisters>),
     Open,
     Stopped(Stop),
 }
@@ -40,10 +34,10 @@ impl Tracee {
             Turn::Open => return Ok(None),
             Turn::Stopped(stop) => return Ok(Some(stop)),
         }
-        let floats = self.float_registers()?;
+        let floats = float_registers(self.id())?;
         let mut stores = StoreLog::default();
         let turn = match self.turn(|registers| stores.note_next_step(self, registers))? {
-            Turn::Closed(turn) if self.float_registers()? == floats && stores.is_restored(self) => turn,
+            Turn::Closed(turn) if float_registers(self.id())? == floats && stores.is_restored(self) => turn,
             Turn::Stopped(stop) => return Ok(Some(stop)),
             _ => return Ok(None),
         };
@@ -51,14 +45,14 @@ impl Tracee {
         for _ in 0..=last {
             self.run_instruction()?;
         }
-        self.registers.set(ptrace::getregs(self.thread.get())?);
+        self.registers.set(Registers::of(self.id())?);
         Ok(Some(Stop::Spin(place[0])))
     }
 
     /// Gives a parked thread one more turn. Returns `None` if it has left the loop.
     pub(crate) fn retry(&self) -> nix::Result<Option<Stop>> {
         Ok(match self.turn(|_| ())? {
-            Turn::Closed(_) => Some(Stop::Spin(self.registers.get().rip)),
+            Turn::Closed(_) => Some(Stop::Spin(self.registers.get().address())),
             Turn::Open => None,
             Turn::Stopped(stop) => Some(stop),
         })
@@ -70,9 +64,9 @@ impl Tracee {
     pub(crate) fn repeated_instructions(&self) -> nix::Result<Vec<u64>> {
         let mut visits = BTreeMap::new();
         for _ in 0..SAMPLE_STEPS {
-            let registers = ptrace::getregs(self.thread.get())?;
+            let registers = Registers::of(self.id())?;
             // The stack grows downwards.
-            *visits.entry((Reverse(registers.rsp), registers.rip)).or_insert(0) += 1;
+            *visits.entry((Reverse(registers.stack()), registers.address())).or_insert(0) += 1;
             if self.run_instruction()?.is_some() {
                 break;
             }
@@ -81,34 +75,21 @@ impl Tracee {
     }
 
     /// Steps the thread until its registers repeat. `before_step` gets those before each instruction.
-    fn turn(&self, mut before_step: impl FnMut(&user_regs_struct)) -> nix::Result<Turn> {
-        let mut registers = ptrace::getregs(self.thread.get())?;
-        let start = compared(&registers);
+    fn turn(&self, mut before_step: impl FnMut(&Registers)) -> nix::Result<Turn> {
+        let mut registers = Registers::of(self.id())?;
+        let start = registers.computed();
         let mut turn = Vec::new();
         while turn.len() < TURN_MAX {
             before_step(&registers);
             if let Some(stop) = self.run_instruction()? {
                 return Ok(Turn::Stopped(stop));
             }
-            registers = ptrace::getregs(self.thread.get())?;
-            turn.push(compared(&registers));
+            registers = Registers::of(self.id())?;
+            turn.push(registers.computed());
             if turn.last() == Some(&start) {
                 return Ok(Turn::Closed(turn));
             }
         }
         Ok(Turn::Open)
     }
-
-    fn float_registers(&self) -> nix::Result<([u32; 32], [u32; 64])> {
-        let floats = ptrace::getregset::<ptrace::regset::NT_PRFPREG>(self.thread.get())?;
-        Ok((floats.st_space, floats.xmm_space))
-    }
-}
-
-#[rustfmt::skip]
-fn compared(it: &user_regs_struct) -> Registers {
-    [
-        it.rip, it.eflags & STATUS_FLAGS, it.rax, it.rbx, it.rcx, it.rdx, it.rsi, it.rdi, it.rbp, it.rsp,
-        it.r8, it.r9, it.r10, it.r11, it.r12, it.r13, it.r14, it.r15,
-    ]
 }

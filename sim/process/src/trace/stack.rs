@@ -13,15 +13,13 @@ use bytemuck::{Pod, Zeroable, cast_slice};
 use nix::errno::Errno;
 use nix::libc;
 
+use super::Tracee;
 use super::elf::SegmentHeader;
 use super::image::{Image, Placement};
 use super::page::{PAGE_ADDRESS, VDSO_AT};
-use super::{Tracee, cpuid};
 use crate::abi::{PAGE_BYTES, Ptr};
+use crate::arch::machine;
 
-const PLATFORM: &[u8] = b"x86_64\0";
-/// The frame of a signal holds the host's registers. With AVX-512 it takes 3 632 bytes.
-const SIGNAL_FRAME_BYTES_MAX: u64 = 4096;
 const USER_HZ: u64 = 100;
 
 /// An entry of the auxiliary vector, as `create_elf_tables` in `fs/binfmt_elf.c` writes it.
@@ -42,7 +40,7 @@ impl Tracee {
         self.write(path_at, &path)?;
 
         let texts_at = words[1..].iter().copied().find(|address| *address != 0).unwrap_or(path_at);
-        let data = [&image.random, PLATFORM].concat();
+        let data = [&image.random, std::env::consts::ARCH.as_bytes(), b"\0"].concat();
         let data_at = texts_at - data.len() as u64;
         let vector =
             auxiliary_vector(image, placement, path_at, data_at, data_at + image.random.len() as u64);
@@ -88,8 +86,8 @@ fn auxiliary_vector(
     let Image { user, group, .. } = image;
     let entries = [
         (libc::AT_SYSINFO_EHDR, PAGE_ADDRESS + VDSO_AT),
-        (libc::AT_MINSIGSTKSZ, SIGNAL_FRAME_BYTES_MAX),
-        (libc::AT_HWCAP, cpuid::answer(1, 0)[cpuid::EDX].into()),
+        (libc::AT_MINSIGSTKSZ, machine::SIGNAL_FRAME_BYTES_MAX),
+        (libc::AT_HWCAP, machine::capabilities()),
         (libc::AT_PAGESZ, PAGE_BYTES),
         (libc::AT_CLKTCK, USER_HZ),
         (libc::AT_PHDR, placement.segment_headers),

@@ -11,18 +11,19 @@ use std::time::Duration;
 
 use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::errno::Errno;
-use nix::libc::{self, user_regs_struct};
+use nix::libc;
 use nix::sys::ptrace::{self, Options};
 use nix::unistd::Pid;
 use seccompiler::sock_filter;
-use syscalls::Sysno;
 
 use super::image::Image;
 use super::page::{PAGE_ADDRESS, SCRATCH_BYTES, SharedPage, VDSO_AT};
-use super::tracee::{SYSCALL_BYTES, Tracee, path_for_guests};
-use super::traps::ARCH_SET_CPUID;
-use super::{can_hide_rdrand, sys, vdso};
+use super::tracee::{Tracee, path_for_guests};
+use super::{sys, vdso};
 use crate::abi::{Ptr, SignalEvent, TimeStruct as _, TimerSetting, Timespec};
+use crate::arch::Sysno;
+use crate::arch::registers::Registers;
+use crate::arch::{machine, stubs};
 
 /// The stack limit decides where the kernel puts mappings, so it must not depend on the user's shell.
 pub(crate) const STACK_BYTES: u64 = 8 << 20;
@@ -93,6 +94,7 @@ impl Tracee {
         filter: &[sock_filter],
         page: Rc<SharedPage>,
     ) -> io::Result<Self> {
+        machine::check_host()?;
         let stub = image.stub()?;
         let mut command = image.command(&stub);
         equip(command.env_clear().current_dir("/"));
@@ -198,8 +200,7 @@ impl Tracee {
         let child =
             Self::adopt(if is_thread { self.process.get() } else { thread }, thread, Rc::clone(&self.page))?;
         // The child has inherited the arguments of the injected call, but relies on those of the guest's own.
-        let user_regs_struct { rsp, fs_base, .. } = child.registers.get();
-        child.registers.set(user_regs_struct { rsp, fs_base, ..self.registers.get() });
+        child.registers.update(|inherited| self.registers.get().with_those_of_clone(&inherited));
         child.auxiliary_values.replace(self.auxiliary_values.borrow().clone());
         if !is_thread {
             child.start_watchdog()?;
@@ -210,22 +211,20 @@ impl Tracee {
     /// Turns a stub that has just started into its image.
     /// Only the first image needs the seccomp filter. Later ones inherit it.
     fn prepare_image(&self, image: &Image<'_>, filter: Option<&[sock_filter]>) -> nix::Result<()> {
-        let entry = ptrace::getregs(self.thread.get())?;
+        let entry = Registers::of(self.id())?;
         // The stub's instruction makes our calls, until our vDSO is there.
-        self.registers.set(user_regs_struct { rip: entry.rip + SYSCALL_BYTES, ..entry });
-        self.map_page(entry.rsp)?;
+        self.registers.set(entry.with_address(entry.address() + stubs::CALL.len() as u64));
+        self.map_page(entry.stack())?;
         self.borrow_instruction();
         self.unmap_real_vdso();
         let placement = self.map_image(image)?;
-        if can_hide_rdrand() {
-            self.call(Sysno::arch_prctl, [ARCH_SET_CPUID, 0, 0, 0, 0, 0])?;
-        }
+        machine::hide_host(self)?;
         self.start_watchdog()?;
         if let Some(filter) = filter {
             self.install_filter(filter)?;
         }
-        let rsp = self.write_stack(entry.rsp, image, &placement)?;
-        self.registers.set(user_regs_struct { rip: placement.first_instruction, rsp, ..entry });
+        let stack = self.write_stack(entry.stack(), image, &placement)?;
+        self.registers.set(entry.with_address(placement.first_instruction).with_stack(stack));
         self.finish(0)
     }
 

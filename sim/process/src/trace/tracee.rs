@@ -10,23 +10,21 @@ use std::rc::Rc;
 
 use bytemuck::Pod;
 use nix::errno::Errno;
-use nix::libc::{self, user_regs_struct};
+use nix::libc;
 use nix::sys::ptrace;
 use nix::sys::uio::{RemoteIoVec, process_vm_readv, process_vm_writev};
 use nix::unistd::Pid;
-use syscalls::Sysno;
 
-use super::breakpoint::RESUME_FLAG;
-use super::page::{PAGE_ADDRESS, SharedPage, VDSO_AT};
+use super::page::SharedPage;
 use super::stack::AuxiliaryValue;
 use super::sys::{self, Until};
-use super::{cpu, traps, vdso};
+use super::vdso;
 use crate::abi::{Limit, Ptr, SignalRecord};
+use crate::arch::Sysno;
+use crate::arch::breakpoints::BREAKPOINT_CODE;
+use crate::arch::registers::Registers;
+use crate::arch::{layouts, machine, stubs, traps};
 
-/// The length of the instruction `syscall`.
-pub(super) const SYSCALL_BYTES: u64 = 2;
-/// In `orig_rax`: the kernel neither runs nor restarts a call.
-pub(super) const NO_CALL: u64 = u64::MAX;
 /// The kernel's private error for a `clone` that met a signal (`linux/errno.h`).
 const ERESTARTNOINTR: i64 = 513;
 
@@ -44,15 +42,15 @@ pub(crate) enum Stop {
 
 pub(crate) struct Tracee {
     /// The real ids. A [branch](super::template) of the run has other ones.
-    pub(super) process: Cell<Pid>,
+    pub(crate) process: Cell<Pid>,
     pub(super) thread: Cell<Pid>,
     pub(super) page: Rc<SharedPage>,
     /// The registers at the thread's own latest stop. Injected calls change the real ones, but not these.
-    pub(super) registers: Cell<user_regs_struct>,
+    pub(super) registers: Cell<Registers>,
     /// Those of its image. The real kernel knows only those of the stub.
     pub(super) auxiliary_values: RefCell<Vec<AuxiliaryValue>>,
     /// The thread is stopped before a call, which would run if it resumed. Otherwise it is stopped after one.
-    pub(super) is_at_entry: Cell<bool>,
+    pub(crate) is_at_entry: Cell<bool>,
     /// The signal that is pending in the real kernel, and the record that its handler must see.
     sent_signal: RefCell<Option<(i32, SignalRecord)>>,
     /// The thread is gone, and its number may belong to a stranger.
@@ -65,7 +63,7 @@ impl Tracee {
         if !libc::WIFSTOPPED(sys::wait(thread)?) {
             return Err(Errno::ESRCH);
         }
-        let registers = Cell::new(ptrace::getregs(thread)?);
+        let registers = Cell::new(Registers::of(thread)?);
         Ok(Self {
             process: Cell::new(process),
             thread: Cell::new(thread),
@@ -76,6 +74,16 @@ impl Tracee {
             sent_signal: RefCell::default(),
             is_reaped: Cell::new(false),
         })
+    }
+
+    /// The real id of the thread.
+    pub(crate) fn id(&self) -> Pid {
+        self.thread.get()
+    }
+
+    /// See [`SharedPage::stage`].
+    pub(crate) fn stage(&self, bytes: &[u8]) -> u64 {
+        self.page.stage(bytes)
     }
 
     /// Resumes the thread until its next stop, and returns the status.
@@ -96,26 +104,32 @@ impl Tracee {
     }
 
     /// Returns `None` after a single instruction.
-    pub(super) fn run_until(&self, until: Until, fault: i32) -> nix::Result<Option<Stop>> {
+    pub(crate) fn run_until(&self, until: Until, fault: i32) -> nix::Result<Option<Stop>> {
         let mut deliver = fault;
         loop {
             let status = self.step(until, std::mem::take(&mut deliver))?;
             let signal = libc::WSTOPSIG(status);
-            let mut now = ptrace::getregs(self.thread.get())?;
+            let now = Registers::of(self.id())?;
             if status >> 16 == libc::PTRACE_EVENT_SECCOMP {
                 self.registers.set(now);
                 self.is_at_entry.set(true);
-                let arguments = [now.rdi, now.rsi, now.rdx, now.r10, now.r8, now.r9];
-                return Ok(Some(Stop::Call { number: now.orig_rax, arguments }));
+                let (number, arguments) = now.call();
+                return Ok(Some(Stop::Call { number, arguments }));
             }
             self.is_at_entry.set(false);
             let code = ptrace::getsiginfo(self.thread.get())?.si_code;
+            if machine::may_be_emulated(signal, code)
+                && let Some(after) = machine::emulate(self, now, &self.page)
+            {
+                after.write(self.id())?;
+                continue;
+            }
             match signal {
-                libc::SIGSTOP if until == Until::Event => return Ok(Some(Stop::Watchdog(now.rip))),
-                // The instruction `int3` and a debug register give these codes, and a single step does not.
+                libc::SIGSTOP if until == Until::Event => return Ok(Some(Stop::Watchdog(now.address()))),
+                // A breakpoint and a debug register give these codes, and a single step does not.
                 libc::SIGTRAP
                     if until == Until::Instruction
-                        && !matches!(code, libc::SI_KERNEL | libc::TRAP_HWBKPT) =>
+                        && !matches!(code, BREAKPOINT_CODE | libc::TRAP_HWBKPT) =>
                 {
                     return Ok(None);
                 }
@@ -123,13 +137,6 @@ impl Tracee {
                     let (_, record) = self.sent_signal.take().expect("a signal has been sent");
                     sys::set_signal_record(self.thread.get(), &record)?;
                     deliver = signal;
-                }
-                libc::SIGSEGV
-                    if code == libc::SI_KERNEL
-                        && cpu::emulate(&self.read_some(now.rip, 3), &mut now, &self.page) =>
-                {
-                    now.eflags &= !RESUME_FLAG;
-                    ptrace::setregs(self.thread.get(), now)?;
                 }
                 libc::SIGSEGV | libc::SIGBUS | libc::SIGILL | libc::SIGFPE | libc::SIGTRAP if code > 0 => {
                     return Ok(Some(Stop::Fault(signal)));
@@ -148,7 +155,7 @@ impl Tracee {
                 // The other stops are events of seccomp, `clone` and `exec`, and signals that `run` would drop too.
                 stops -= u8::from(libc::WSTOPSIG(self.step(Until::Call, 0)?) == libc::SIGTRAP | 0x80);
             }
-            match ptrace::getregs(self.thread.get())?.rax as i64 {
+            match Registers::of(self.id())?.result() as i64 {
                 result if result == -ERESTARTNOINTR => {}
                 error @ -4095..0 => return Err(Errno::from_raw(-error as i32)),
                 result => return Ok(result as u64),
@@ -163,31 +170,31 @@ impl Tracee {
 
     /// After a [`Stop::Fault`]: the address of the instruction.
     pub(crate) fn instruction_address(&self) -> nix::Result<u64> {
-        Ok(ptrace::getregs(self.thread.get())?.rip)
+        Ok(Registers::of(self.id())?.address())
     }
 
     /// Lets `inject` make [calls](Self::call) after a [`Stop::Fault`]. The thread then repeats its instruction.
     pub(crate) fn at_fault<T>(&self, inject: impl FnOnce() -> nix::Result<T>) -> nix::Result<T> {
-        let faulted = ptrace::getregs(self.thread.get())?;
+        let faulted = Registers::of(self.id())?;
         self.registers.set(faulted);
         self.borrow_instruction();
         let result = inject();
         self.registers.set(faulted);
-        ptrace::setregs(self.thread.get(), faulted)?;
+        faulted.write(self.id())?;
         result
     }
 
     /// Makes injected calls possible wherever the thread has stopped, through an instruction of the vDSO.
     pub(crate) fn borrow_instruction(&self) {
-        let rip = PAGE_ADDRESS + VDSO_AT + vdso::syscall_at() + SYSCALL_BYTES;
-        self.registers.update(|registers| user_regs_struct { rip, ..registers });
+        let after_call = vdso::call_address() + stubs::CALL.len() as u64;
+        self.registers.update(|registers| registers.with_address(after_call));
     }
 
     /// Lets the real kernel run the thread's own call, and stops the thread after it.
     pub(crate) fn complete(&self) -> nix::Result<()> {
         while libc::WSTOPSIG(self.step(Until::Call, 0)?) != libc::SIGTRAP | 0x80 {}
         self.is_at_entry.set(false);
-        self.registers.set(ptrace::getregs(self.thread.get())?);
+        self.registers.set(Registers::of(self.id())?);
         Ok(())
     }
 
@@ -206,42 +213,31 @@ impl Tracee {
     }
 
     /// Sets the registers for an injected call. Returns how many stops at calls it takes.
-    fn aim(&self, number: Sysno, arguments: [u64; 6]) -> nix::Result<u8> {
-        let mut call = self.registers.get();
-        let number = number.id() as u64;
-        [call.rdi, call.rsi, call.rdx, call.r10, call.r8, call.r9] = arguments;
-        let stops = if self.is_at_entry.replace(false) {
-            call.orig_rax = number;
-            1
+    fn aim(&self, name: Sysno, arguments: [u64; 6]) -> nix::Result<u8> {
+        let number =
+            layouts::number_of(name).expect("the supervisor injects only calls that the processor has");
+        let call = self.registers.get().with_call(number, arguments);
+        if self.is_at_entry.replace(false) {
+            call.write(self.id()).map(|()| 1)
         } else {
-            // The thread executes its last `syscall` instruction again.
-            call.orig_rax = NO_CALL;
-            call.rax = number;
-            call.rip -= SYSCALL_BYTES;
-            2
-        };
-        ptrace::setregs(self.thread.get(), call).map(|()| stops)
+            call.with_call_repeated().write(self.id()).map(|()| 2)
+        }
     }
 
     /// Sets the result of the thread's own call. An error is its negated number.
     pub(crate) fn finish(&self, result: u64) -> nix::Result<()> {
-        let registers = user_regs_struct { orig_rax: NO_CALL, rax: result, ..self.registers.get() };
+        let registers = self.registers.get().with_result(result);
         if self.is_at_entry.get() {
             // No call was injected, so the other registers are still the thread's own.
-            sys::set_general_registers(self.thread.get(), registers)
+            registers.write_result(self.id())
         } else {
-            ptrace::setregs(self.thread.get(), registers)
+            registers.write(self.id())
         }
     }
 
     /// Makes the thread repeat its call, after the handler of a signal.
     pub(crate) fn repeat(&self) -> nix::Result<()> {
-        let call = self.registers.get();
-        let rip = call.rip - SYSCALL_BYTES;
-        ptrace::setregs(
-            self.thread.get(),
-            user_regs_struct { orig_rax: NO_CALL, rax: call.orig_rax, rip, ..call },
-        )
+        self.registers.get().with_call_repeated().write(self.id())
     }
 
     /// Sends a signal. The thread is stopped, so its handler runs exactly when it resumes.
@@ -348,7 +344,7 @@ impl Tracee {
 
     pub(super) fn open(&self, path: u64, is_writable: bool) -> nix::Result<u64> {
         let access = if is_writable { libc::O_RDWR } else { libc::O_RDONLY };
-        self.call(Sysno::open, [path, access as u64, 0, 0, 0, 0])
+        self.call(Sysno::openat, [libc::AT_FDCWD as u64, path, access as u64, 0, 0, 0])
     }
 
     /// The memory that its process holds: the second field of proc_pid_statm(5), in pages.

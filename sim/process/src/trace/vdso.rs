@@ -6,10 +6,8 @@
 use nix::libc;
 
 use super::library::{Function, Library, segment};
-use super::sys::{VDSO_CODE, VDSO_CODE_BYTES};
-
-/// In the order of the code.
-const FUNCTIONS: [&str; 3] = ["__vdso_clock_gettime", "__vdso_gettimeofday", "__vdso_time"];
+use super::page::{PAGE_ADDRESS, VDSO_AT};
+use crate::arch::stubs::{CALL, RESTORER_AT, VDSO_CODE, VDSO_CODE_BYTES, VDSO_FUNCTIONS};
 
 pub(super) const BYTES: u64 = 4096;
 const DYNAMIC_AT: u64 = 0x100;
@@ -18,11 +16,13 @@ const VERSIONS_AT: u64 = 0x1c0;
 const SYMBOLS_AT: u64 = 0x200;
 const NAMES_AT: u64 = 0x300;
 const CODE_AT: u64 = 0x400;
+/// The address of `clock_gettime`, which is the first function.
+pub(crate) const VDSO_CODE_ADDRESS: u64 = PAGE_ADDRESS + VDSO_AT + CODE_AT;
 
 pub(super) fn image() -> Vec<u8> {
-    let len = VDSO_CODE_BYTES / FUNCTIONS.len();
+    let len = VDSO_CODE_BYTES / VDSO_FUNCTIONS.len();
     let functions: Vec<_> =
-        (0..).zip(FUNCTIONS).map(|(index, name)| Function { name, offset: index * len, len }).collect();
+        (0..).zip(VDSO_FUNCTIONS).map(|(index, name)| Function { name, offset: index * len, len }).collect();
     let library = Library {
         segments: &[
             segment(libc::PT_LOAD, libc::PF_R | libc::PF_X, 0, BYTES, BYTES),
@@ -42,8 +42,13 @@ pub(super) fn image() -> Vec<u8> {
     library.bytes()
 }
 
-/// The position of a `syscall` instruction in the image.
-pub(super) fn syscall_at() -> u64 {
-    let within_code = VDSO_CODE.windows(2).position(|bytes| bytes == [0x0f, 0x05]);
-    CODE_AT + within_code.expect("the vDSO falls back to real calls") as u64
+/// The address of an instruction that makes a call.
+pub(super) fn call_address() -> u64 {
+    let within_code = VDSO_CODE.windows(CALL.len()).position(|bytes| bytes == CALL);
+    VDSO_CODE_ADDRESS + within_code.expect("the vDSO falls back to real calls") as u64
+}
+
+/// The code to which a signal's handler returns, unless its action names other code.
+pub(crate) fn restorer_address() -> Option<u64> {
+    RESTORER_AT.map(|within_code| VDSO_CODE_ADDRESS + within_code as u64)
 }

@@ -6,7 +6,7 @@
 use nix::libc;
 
 use super::library::{Function, Library, segment};
-use super::sys::{VOIDSTAR_CODE, VOIDSTAR_CODE_BYTES};
+use crate::arch::stubs::{VOIDSTAR_CODE, VOIDSTAR_CODE_BYTES};
 use crate::files::SDK_FILE;
 
 /// In the order of the code.

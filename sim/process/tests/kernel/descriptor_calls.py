@@ -8,10 +8,11 @@ import signal
 import termios
 
 from show import Argument, content, events, filled, new, outcome, pack, raw, run, show, show_filled, show_raw, spawn
-from show import status, unpack, until, zeros
+from show import IS_ARM, status, unpack, until, zeros
 
 CLOSE_RANGE_CLOEXEC = 4
 EFD_SEMAPHORE = 1
+EPOLL_EVENT = "IQ" if IS_ARM else "=IQ"
 
 
 def copies() -> None:
@@ -101,30 +102,30 @@ def epolls() -> None:
     show_raw("epoll_create of nothing", 0)
 
     def control(name: str, operation: int, file: int, mask: int = select.EPOLLIN) -> None:
-        show_raw(f"epoll_ctl {name}", poller, operation, file, pack("=IQ", mask, 77))
+        show_raw(f"epoll_ctl {name}", poller, operation, file, pack(EPOLL_EVENT, mask, 77))
 
     control("adds", 1, reader)
     control("adds twice", 1, reader)
     control("changes a stranger", 3, writer)
     control("adds a file", 1, new("a"))
     control("adds itself", 1, poller)
-    show_filled("epoll_wait times out", "=IQ", poller, ..., 1, 5)
-    show_filled("epoll_pwait2 times out", "=IQ", poller, ..., 1, pack("2q", 0, 1000), None, 8)
+    show_filled("epoll_wait times out", EPOLL_EVENT, poller, ..., 1, 5)
+    show_filled("epoll_pwait2 times out", EPOLL_EVENT, poller, ..., 1, pack("2q", 0, 1000), None, 8)
     os.write(writer, b"x")
-    show_filled("epoll_wait", "=IQ", poller, ..., 1, -1)
-    show_filled("epoll_pwait", "=IQ", poller, ..., 1, -1, zeros(8), 8)
-    show_filled("epoll_pwait2", "=IQ", poller, ..., 1, None, None, 8)
+    show_filled("epoll_wait", EPOLL_EVENT, poller, ..., 1, -1)
+    show_filled("epoll_pwait", EPOLL_EVENT, poller, ..., 1, -1, zeros(8), 8)
+    show_filled("epoll_pwait2", EPOLL_EVENT, poller, ..., 1, None, None, 8)
     outer = select.epoll()
     outer.register(poller, select.EPOLLIN)
     show("nested", lambda: outer.poll(0))
     for name, flag in (("edge", select.EPOLLET), ("one shot", select.EPOLLONESHOT)):
         control(name, 3, reader, select.EPOLLIN | flag)
-        show(f"{name} twice", lambda: [raw("epoll_wait", poller, zeros(12), 1) for _ in range(2)])
+        show(f"{name} twice", lambda: [raw("epoll_wait", poller, zeros(16), 1) for _ in range(2)])
         os.write(writer, b"x")
-        show_raw(f"epoll_wait {name} after more", poller, zeros(12), 1)
+        show_raw(f"epoll_wait {name} after more", poller, zeros(16), 1)
     control("rearms", 3, reader)
     os.close(reader)
-    show_raw("epoll_wait after close", poller, zeros(12), 1)
+    show_raw("epoll_wait after close", poller, zeros(16), 1)
 
 
 def polls() -> None:

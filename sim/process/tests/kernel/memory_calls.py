@@ -5,7 +5,8 @@ import os
 import threading
 from mmap import MAP_ANONYMOUS, MAP_PRIVATE, MAP_SHARED, PROT_READ, PROT_WRITE
 
-from show import PAGE, libc, new, pack, raw, run, show, show_filled, show_raw, spawn, status, unpack, until, zeros
+from show import IS_ARM, PAGE, libc, new, pack, raw, run, show, show_filled, show_raw, spawn, status, unpack, until
+from show import zeros
 
 MS_ASYNC = 1
 MS_SYNC = 4
@@ -99,6 +100,7 @@ def semaphores() -> None:
         show_raw("semtimedop times out", group, pack("Hhh", 1, -1, 0), 1, pack("2q", 0, 1000))
         show_filled("semctl gets all", "2H", group, 0, GETALL, ...)
         show("undone at exit", lambda: (status(spawn(lambda: change(0, 5, SEM_UNDO))), raw("semctl", group, 0, GETVAL)))
+        show_filled("semctl counts", "64xQ16x" if IS_ARM else "80xQ16x", group, 0, IPC_STAT, ...)
         show_raw("semctl out of range", group, 0, SETVAL, 40_000)
         child = spawn(lambda: change(1, -1))
         show("sleeper", lambda: until(lambda: raw("semctl", group, 1, GETNCNT)))

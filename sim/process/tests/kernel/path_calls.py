@@ -4,7 +4,8 @@ import os
 import stat
 import struct
 
-from show import AT_FDCWD, AT_NOFOLLOW, PAGE, content, new, outcome, raw, run, show, show_filled, show_raw, zeros
+from show import AT_FDCWD, AT_NOFOLLOW, IS_ARM, PAGE, content, new, outcome, raw, run, show, show_filled, show_raw
+from show import zeros
 
 AT_REMOVEDIR = 0x200
 AT_FOLLOW = 0x400
@@ -97,7 +98,7 @@ def symbolic_links() -> None:
     show_filled("readlink cut", "9s", "deep", ..., 2)
     show_filled("readlinkat", "9s", folder, "s", ..., 9)
     show_filled("readlink a file", "9s", "f", ..., 9)
-    mode_and_size = "24xI20xq88x"
+    mode_and_size = "16xI28xq72x" if IS_ARM else "24xI20xq88x"
     show_filled("stat a link", mode_and_size, "d/s", ...)
     show_filled("lstat a link", mode_and_size, "deep", ...)
     show_filled("newfstatat a link", mode_and_size, folder, "s", ..., AT_NOFOLLOW)
@@ -141,7 +142,7 @@ def listings() -> None:
     os.mkdir("d")
     os.symlink(b"\x80", "s")
     os.mkfifo("p")
-    for name in ("getdents", "getdents64"):
+    for name in ["getdents64"] if IS_ARM else ["getdents", "getdents64"]:
         for size in (PAGE, 40, 8):
             show(f"{name} {size}", lambda: entries(name, size))
         show_raw(f"{name} of a pipe", os.pipe()[0], zeros(99), 99)

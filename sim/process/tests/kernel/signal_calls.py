@@ -7,7 +7,7 @@ import signal
 import threading
 from signal import SIG_BLOCK, SIG_UNBLOCK, SIGRTMIN, SIGUSR1, SIGUSR2
 
-from show import Memory, events, libc, pack, raw, run, show, show_filled, show_raw, spawn, status, unpack, zeros
+from show import IS_ARM, Memory, events, libc, pack, raw, run, show, show_filled, show_raw, spawn, status, unpack, zeros
 
 SI_QUEUE = -1
 # Of a `siginfo_t`: the number, the error, the code and the value.
@@ -88,13 +88,15 @@ def descriptors() -> None:
     file = raw("signalfd4", -1, mask(SIGUSR1), 8, os.O_NONBLOCK)
     os.kill(os.getpid(), SIGUSR2)
     show_filled("read other signals", layout, file, ..., 128)
-    show("signalfd changes the mask", lambda: (raw("signalfd", file, mask(SIGUSR2), 8) == file, events(file)))
+    # The C library's function takes flags in place of the mask's size.
+    plain = "signalfd4" if IS_ARM else "signalfd"
+    show("signalfd changes the mask", lambda: (raw(plain, file, mask(SIGUSR2), 8) == file, events(file)))
     show_raw("read too little", file, zeros(8), 8)
     show_filled("read a signal", layout, file, ..., 128)
     raw("rt_sigqueueinfo", os.getpid(), SIGUSR1, pack(INFO, SIGUSR1, 0, SI_QUEUE, 42))
-    show_filled("read a value", layout, raw("signalfd", -1, mask(SIGUSR1), 8), ..., 128)
+    show_filled("read a value", layout, raw(plain, -1, mask(SIGUSR1), 8), ..., 128)
     show("consumed", signal.sigpending)
-    show_raw("signalfd of a pipe", os.pipe()[0], mask(), 8)
+    show_raw(f"{plain} of a pipe", os.pipe()[0], mask(), 8)
 
 
 def directed() -> None:

@@ -2,10 +2,10 @@
 
 use nix::errno::Errno;
 use nix::libc;
-use syscalls::Sysno;
 
 use super::lacking;
 use crate::abi::{Ptr, Span, TimeStruct as _, Timespec};
+use crate::arch::Sysno;
 use crate::calls::arguments::{Array, Flags};
 use crate::calls::io::flags_of_transfer;
 use crate::calls::{Call, Exception, RING_TARGET};

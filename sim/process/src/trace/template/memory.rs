@@ -6,11 +6,11 @@ use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
 use nix::libc;
-use syscalls::Sysno;
 
 use super::TemplateError;
 use super::files::{FileCopies, MemoryFiles};
 use crate::abi::PAGE_BYTES;
+use crate::arch::Sysno;
 use crate::trace::page::{PAGE_ADDRESS, VDSO_AT};
 use crate::trace::tracee::path_for_guests;
 use crate::trace::{Region, Tracee};

@@ -8,7 +8,7 @@ use std::os::fd::{AsRawFd, FromRawFd, RawFd};
 use std::os::unix::net::UnixStream;
 
 use nix::errno::Errno;
-use nix::libc::{self, c_uint};
+use nix::libc;
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::resource::{UsageWho, getrusage};
 use nix::sys::signal::Signal;
@@ -16,11 +16,6 @@ use nix::sys::socket::{ControlMessage, ControlMessageOwned, MsgFlags, recvmsg, s
 use nix::unistd::{ForkResult, Pid, fork, getpid, getppid};
 
 use crate::trace::Region;
-
-/// From `include/uapi/linux/elf.h`.
-const NT_X86_XSTATE: usize = 0x202;
-/// The state takes 11 008 bytes on a processor with AMX (Linux's `Documentation/arch/x86/xstate.rst`).
-const EXTENDED_STATE_BYTES_MAX: usize = 16 << 10;
 
 /// One of the two processes after a fork.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -99,25 +94,6 @@ pub(super) fn map_over(region: &Region, copy: &File) -> nix::Result<()> {
     // mapping has the same addresses, rights and bytes. No other thread exists that could see the change.
     let mapped = unsafe { libc::mmap(address, len, region.protection(), flags, copy.as_raw_fd(), offset) };
     if mapped == libc::MAP_FAILED { Err(Errno::last()) } else { Ok(()) }
-}
-
-/// The registers that `XSAVE` stores.
-pub(super) fn extended_state(thread: Pid) -> nix::Result<Vec<u8>> {
-    let mut state = vec![0; EXTENDED_STATE_BYTES_MAX];
-    let len = transfer_extended_state(libc::PTRACE_GETREGSET as c_uint, thread, &mut state)?;
-    state.truncate(len);
-    Ok(state)
-}
-
-pub(super) fn set_extended_state(thread: Pid, state: &[u8]) -> nix::Result<()> {
-    transfer_extended_state(libc::PTRACE_SETREGSET as c_uint, thread, &mut state.to_vec()).map(drop)
-}
-
-fn transfer_extended_state(request: c_uint, thread: Pid, state: &mut [u8]) -> nix::Result<usize> {
-    let mut part = libc::iovec { iov_base: state.as_mut_ptr().cast(), iov_len: state.len() };
-    // SAFETY: both requests access at most `iov_len` bytes of `state`, and write the length to `part` (ptrace(2)).
-    Errno::result(unsafe { libc::ptrace(request as _, thread.as_raw(), NT_X86_XSTATE, &raw mut part) })?;
-    Ok(part.iov_len)
 }
 
 pub(super) fn peak_resident_bytes() -> u64 {

@@ -4,17 +4,17 @@ use std::rc::Rc;
 
 use bytemuck::{Pod, Zeroable, bytes_of};
 use nix::errno::Errno;
-use nix::libc::{self, user_regs_struct};
+use nix::libc;
 use nix::sched::{sched_getaffinity, sched_setaffinity};
 use nix::sys::ptrace;
 use nix::unistd::{Pid, getpid};
-use syscalls::Sysno;
 
 use super::TemplateError;
-use super::sys::{extended_state, set_extended_state};
 use crate::abi::Ptr;
+use crate::arch::Sysno;
+use crate::arch::layouts;
+use crate::arch::registers::{AllRegisters, Registers};
 use crate::trace::start::OPTIONS;
-use crate::trace::tracee::{NO_CALL, SYSCALL_BYTES};
 use crate::trace::{Stop, Tracee, sys};
 
 /// The flags with which glibc makes a thread, without those for its ids and its registers (`nptl/pthread_create.c`).
@@ -40,9 +40,8 @@ const _: () = assert!(size_of::<SignalStack>() == size_of::<libc::stack_t>());
 struct FrozenThread {
     tracee: Rc<Tracee>,
     /// See [`Tracee::registers`].
-    own_registers: user_regs_struct,
-    real_registers: user_regs_struct,
-    extended_state: Vec<u8>,
+    own_registers: Registers,
+    real_registers: AllRegisters,
     is_at_entry: bool,
     blocked_signals: u64,
     signal_stack: SignalStack,
@@ -57,8 +56,7 @@ impl FrozenThread {
         let thread = tracee.thread.get();
         let mut this = Self {
             own_registers: tracee.registers.get(),
-            real_registers: ptrace::getregs(thread)?,
-            extended_state: extended_state(thread)?,
+            real_registers: AllRegisters::of(&tracee)?,
             is_at_entry: tracee.is_at_entry.get(),
             blocked_signals: sys::blocked_signals(thread)?,
             signal_stack: SignalStack::zeroed(),
@@ -90,22 +88,18 @@ impl FrozenThread {
     }
 
     fn restore_registers(&self) -> nix::Result<()> {
-        let thread = self.tracee.thread.get();
         if self.is_at_entry {
             self.stop_at_an_entry()?;
         }
-        ptrace::setregs(thread, self.real_registers)?;
-        set_extended_state(thread, &self.extended_state)?;
+        self.real_registers.write(&self.tracee)?;
         self.tracee.registers.set(self.own_registers);
         self.tracee.set_blocked_signals(self.blocked_signals)
     }
 
     /// Any call will do. The kernel reads its number again when the thread resumes (seccomp(2)).
     fn stop_at_an_entry(&self) -> nix::Result<()> {
-        let borrowed = self.tracee.registers.get();
-        let rip = borrowed.rip - SYSCALL_BYTES;
-        let call = user_regs_struct { orig_rax: NO_CALL, rax: Sysno::getpid.id() as u64, rip, ..borrowed };
-        ptrace::setregs(self.tracee.thread.get(), call)?;
+        let number = layouts::number_of(Sysno::getpid).expect("each processor has getpid");
+        self.tracee.registers.get().with_call(number, [0; 6]).with_call_repeated().write(self.tracee.id())?;
         loop {
             match self.tracee.run(0)? {
                 Stop::Call { .. } => return Ok(()),

@@ -1,4 +1,4 @@
-//! The one processor that all guests see. Leaves and bits are those of Intel's manual, volume 2, CPUID.
+//! The answers of the guests' processor. Leaves and bits are those of Intel's manual, volume 2, CPUID.
 //!
 //! It has the level x86-64-v3 with AES, which Intel offers since Skylake and AMD since Zen. It lacks the instructions
 //! that no trap can make repeatable, such as `RDRAND` and `RDPID`.
@@ -6,7 +6,7 @@
 use std::arch::x86_64::__cpuid_count;
 use std::sync::LazyLock;
 
-use super::cpu::CYCLES_PER_NANO;
+use super::machine::CYCLES_PER_NANO;
 
 const VENDOR: &str = "GenuineIntel";
 const MODEL_NAME: &str = "Seedbed x86-64-v3";
@@ -168,7 +168,7 @@ fn saved_state(component: u32) -> [u32; 4] {
 }
 
 /// The lines of proc_cpuinfo(5) that all cores share.
-pub(crate) fn cpu_description() -> String {
+pub(super) fn cpu_description() -> String {
     let flags = Vec::from_iter(FEATURES.iter().filter(|it| it.is_on_host).map(|it| it.name)).join(" ");
     format!(
         "vendor_id\t: {VENDOR}\ncpu family\t: {FAMILY}\nmodel\t\t: {MODEL}\nmodel name\t: {MODEL_NAME}\n\

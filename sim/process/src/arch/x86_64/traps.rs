@@ -15,9 +15,8 @@ use std::sync::{LazyLock, OnceLock};
 
 use nix::libc::{self, c_int, c_void, siginfo_t};
 use nix::sys::signal::{SaFlags, SigAction, SigHandler, SigSet, Signal, raise, sigaction};
-use nix::time::ClockId;
 
-use super::can_hide_rdrand;
+use super::machine::can_hide_rdrand;
 
 /// From `asm/prctl.h`. The argument 0 sets the trap, and 1 lifts it (arch_prctl(2)).
 pub(super) const ARCH_SET_CPUID: u64 = 0x1012;
@@ -32,11 +31,11 @@ thread_local! {
 
 /// This thread has the traps until the value is dropped. It must start no process other than a guest meanwhile, because
 /// the trap of `RDTSC` outlasts `execve`.
-pub(super) struct GuestTraps(());
+pub(crate) struct GuestTraps(());
 
 impl GuestTraps {
     /// `None` if a trap would not come to our handler, which only costs speed.
-    pub(super) fn new() -> Option<Self> {
+    pub(crate) fn new() -> Option<Self> {
         static IS_INSTALLED: LazyLock<bool> = LazyLock::new(|| !is_debugged() && install_handler().is_ok());
         let is_blocked = SigSet::thread_get_mask().map_or(true, |mask| mask.contains(Signal::SIGSEGV));
         if is_blocked || !*IS_INSTALLED || !has_our_handler() {
@@ -56,7 +55,7 @@ impl Drop for GuestTraps {
 
 /// Call it before a guest runs.
 #[inline]
-pub(super) fn renew() {
+pub(crate) fn renew() {
     if !ARE_WANTED.get() || ARE_SET.with(|are_set| are_set.swap(true, Ordering::SeqCst)) {
         return;
     }
@@ -67,22 +66,6 @@ pub(super) fn renew() {
         if libc::prctl(libc::PR_SET_TSC, libc::PR_TSC_SIGSEGV as usize) == 0 && traps_cpuid {
             libc::syscall(libc::SYS_arch_prctl, ARCH_SET_CPUID, 0_usize);
         }
-    }
-}
-
-/// Lets `poll` run at most once in each tick of the host's kernel, which lasts 1 to 10 ms.
-///
-/// A poll that reads the precise clock costs several stops of a guest. The coarse clock needs no `RDTSC`
-/// (`do_coarse` in `lib/vdso/gettimeofday.c`).
-pub fn once_a_tick<T>(mut poll: impl FnMut() -> Option<T>) -> impl FnMut() -> Option<T> {
-    let mut latest = None;
-    move || {
-        let tick = ClockId::CLOCK_MONOTONIC_COARSE.now().ok();
-        if tick.is_some() && tick == latest {
-            return None;
-        }
-        latest = tick;
-        poll()
     }
 }
 
