@@ -87,13 +87,17 @@ class Watch:
         if ASKS_FOR_PROGRESS:
             requests.append({"progress_request": {}})
         end = time.monotonic() + seconds
+        is_created = False
         for answer in stream(self.member, "watch", requests, seconds):
             if "canceled" in answer:
                 self.canceled = True
                 return
             if "events" in answer:
                 self.check_events(answer["events"])
-            elif "created" not in answer:
+            elif "created" in answer:
+                is_created = True
+            # Progress may overtake "created". etcd's own client ignores it then (`client/v3/watch.go`).
+            elif is_created:
                 self.check_progress(revision_of(answer))
             if time.monotonic() > end:
                 return
