@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use bundle::{BundleError, image_store};
+pub use image::ARCHITECTURE;
 use image::{Archive, Digest, Image, ImageError};
 
 /// An image that cannot be loaded.

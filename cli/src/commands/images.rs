@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use clap::{Subcommand, ValueHint};
 use serde_json::json;
 use testbed::bundle::image_store;
-use testbed::images::Archives;
+use testbed::images::{ARCHITECTURE, Archives};
 use testbed::replay::SavedRun;
 
 use crate::exit::Exit;
@@ -80,8 +80,11 @@ fn load(paths: &[PathBuf], term: &Terminal) -> Result<(), Problem> {
         let archive = Archives::open(std::slice::from_ref(path)).map_err(refusal)?;
         let names = [archive.names(), archive.unnamed().map_err(refusal)?].concat();
         if names.is_empty() {
-            let why = format!("{}: it has no image for linux/amd64", path.display());
-            return Err(Problem::refused(why, "pull or build one with --platform linux/amd64"));
+            let why = format!("{}: it has no image for linux/{ARCHITECTURE}", path.display());
+            return Err(Problem::refused(
+                why,
+                format!("pull or build one with --platform linux/{ARCHITECTURE}"),
+            ));
         }
         for name in names {
             let digest = archive.load(&name).map_err(refusal)?.unwrap_or_default();

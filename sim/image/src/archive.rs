@@ -25,7 +25,7 @@ pub struct Archive {
     saved: Vec<Parts>,
 }
 
-/// An image for `linux/amd64`, whose layers are still in their archive.
+/// An image for this machine, whose layers are still in their archive.
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct Packed<'a> {
@@ -68,7 +68,7 @@ impl Archive {
         names.into_iter().collect()
     }
 
-    /// The sorted digests of the images for `linux/amd64` that have no name. [`Self::image`] finds each by its text.
+    /// The sorted digests of the images for this machine that have no name. [`Self::image`] finds each by its text.
     ///
     /// # Errors
     /// If the description of an image is damaged or beyond a limit.

@@ -46,8 +46,8 @@ pub enum ImageError {
         /// The limit.
         most: u64,
     },
-    /// The archive has the image, but not for `linux/amd64`.
-    #[error("the image {name} is for {found}, not for linux/amd64")]
+    /// The archive has the image, but not for this machine.
+    #[error("the image {name} is for {found}, not for linux/{}", crate::ARCHITECTURE)]
     #[non_exhaustive]
     OtherPlatform {
         /// The name that was asked for.

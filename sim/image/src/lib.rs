@@ -39,4 +39,5 @@ pub use config::{Config, HealthTimings};
 pub use digest::Digest;
 pub use error::ImageError;
 pub use image::{Entry, Image, Kind};
+pub use manifest::ARCHITECTURE;
 pub use store::{Listed, Store};

@@ -67,6 +67,9 @@ impl Descriptor {
     }
 }
 
+/// The processor of the images that this machine runs, as the OCI Image Index Specification names it.
+pub const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
+
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(default)]
 pub(crate) struct Platform {
@@ -77,7 +80,7 @@ pub(crate) struct Platform {
 
 impl Platform {
     pub(crate) fn is_supported(&self) -> bool {
-        self.os == "linux" && self.architecture == "amd64"
+        self.os == "linux" && self.architecture == ARCHITECTURE
     }
 
     /// BuildKit gives its attestations the platform `unknown/unknown`, and other artifacts have none.

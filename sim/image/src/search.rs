@@ -1,4 +1,4 @@
-//! Chooses the image for `linux/amd64` among the manifests of one name.
+//! Chooses the image for this machine among the manifests of one name.
 
 use std::collections::BTreeSet;
 

@@ -139,11 +139,21 @@ fn entrypoint(node: &Node, report: &Report) -> Result<Located<Vec<String>>, Prob
     Ok(words)
 }
 
+/// The names of this machine's platform, the usual one first (`Normalize` in containerd's package `platforms`).
+pub(crate) const PLATFORMS: [&str; 4] = if cfg!(target_arch = "aarch64") {
+    ["linux/arm64", "linux/arm64/v8", "linux/aarch64", "arm64"]
+} else {
+    ["linux/amd64", "linux/amd64/v1", "linux/x86_64", "amd64"]
+};
+
 fn check_platform(node: &Node) -> Result<(), Problem> {
     match node.text()? {
-        "" | "linux" | "amd64" | "linux/amd64" | "linux/amd64/v1" | "linux/x86_64" => Ok(()),
-        other => Err(node
-            .problem(format!("the platform `{other}` is not supported"), "use an image for `linux/amd64`")),
+        "" | "linux" => Ok(()),
+        own if PLATFORMS.contains(&own) => Ok(()),
+        other => Err(node.problem(
+            format!("the platform `{other}` is not supported"),
+            format!("use an image for `{}`", PLATFORMS[0]),
+        )),
     }
 }
 

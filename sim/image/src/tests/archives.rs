@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::fixture::{
     Folder, Layout, Outcome, assert_refused, config, describe, gzip, tar, tree_of_archive, zstd,
 };
-use crate::{Archive, Config, Digest, HealthTimings};
+use crate::{ARCHITECTURE, Archive, Config, Digest, HealthTimings};
 
 #[test]
 fn layout_opens_as_folder_or_compressed_tar() -> Outcome {
@@ -66,16 +66,16 @@ fn saved_with_platforms(pulled: &[&str]) -> Vec<u8> {
 }
 
 #[test]
-fn nested_index_gives_amd64() -> Outcome {
+fn nested_index_gives_the_processor_of_this_machine() -> Outcome {
     let archive = saved_with_platforms(&["unknown", "arm64", "amd64/v3", "amd64"]);
     assert_eq!(Folder::new().archive(&archive)?.names(), ["app:latest"]);
-    assert_eq!(tree_of_archive(&archive)?, "/for=amd64");
+    assert_eq!(tree_of_archive(&archive)?, format!("/for={ARCHITECTURE}"));
     Ok(())
 }
 
 #[test]
 fn other_platform_is_named() {
-    assert_refused(tree_of_archive(&saved_with_platforms(&["unknown", "arm64"])), "is for linux/arm64, not");
+    assert_refused(tree_of_archive(&saved_with_platforms(&["unknown", "s390x"])), "is for linux/s390x, not");
     assert_refused(tree_of_archive(&saved_with_platforms(&[])), "lacks a manifest");
     let windows = Layout::with(&json!({"os": "windows", "architecture": "amd64"}), &[]);
     assert_refused(tree_of_archive(&windows.bytes()), "is for windows/amd64");

@@ -86,7 +86,7 @@ pub(super) fn zstd(bytes: &[u8]) -> Vec<u8> {
 
 pub(super) fn config(layers: &[Tar]) -> Value {
     let digests: Vec<_> = layers.iter().map(|layer| Digest::of(&layer.0)).collect();
-    json!({"os": "linux", "architecture": "amd64", "rootfs": {"diff_ids": digests}})
+    json!({"os": "linux", "architecture": crate::ARCHITECTURE, "rootfs": {"diff_ids": digests}})
 }
 
 /// An OCI layout. Its methods return descriptors.

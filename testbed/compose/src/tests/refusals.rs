@@ -17,7 +17,7 @@ fn bad_service_is_refused_at_its_place() {
         ("extends: app", "app", "app → app"),
         ("extends: {file: a.yaml}", "{file: a.yaml}", "`service` is missing"),
         ("extends: {file: a.yaml, service: a}", "a.yaml", "cannot read"),
-        ("platform: linux/arm64", "linux/arm64", "linux/amd64"),
+        ("platform: linux/s390x", "linux/s390x", crate::service::PLATFORMS[0]),
         ("image: again", "image", "twice"),
         ("user: [a]", "[a]", "expected a string"),
         ("user: !other a", "!other a", "`!other`"),

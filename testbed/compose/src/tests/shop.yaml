@@ -1,7 +1,7 @@
 version: "3"
 x-base: &base
   init: true
-  platform: linux/amd64
+  platform: linux
   restart: unless-stopped
 services:
   store:

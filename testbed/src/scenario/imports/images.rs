@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use image::{Config, Image, ImageError};
+use image::{ARCHITECTURE, Config, Image, ImageError};
 use run::commands::Template;
 use run::spec::SignalName;
 use toml::de::{DeTable, DeValue};
@@ -73,7 +73,7 @@ impl Importer<'_> {
                 Err(LoadError::Image(ImageError::OtherPlatform { found, .. })) => {
                     let image = &name.value;
                     let help = format!(
-                        "pull or build it with --platform linux/amd64, and then: docker save --output images.tar {image}"
+                        "pull or build it with --platform linux/{ARCHITECTURE}, and then: docker save --output images.tar {image}"
                     );
                     return self.problems.add_with_help(
                         name.span,
