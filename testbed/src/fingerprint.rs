@@ -14,6 +14,9 @@ use sha2::{Digest as _, Sha256};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Fingerprints {
+    /// The kind of the processor. Programs of one kind do not run on another.
+    #[serde(default)]
+    pub(crate) architecture: Architecture,
     /// The model of the processor.
     pub cpu: String,
     /// Whether breakpoints stood in for the processor's trap of `CPUID`.
@@ -37,6 +40,27 @@ pub struct Fingerprints {
     pub(crate) host: Host,
 }
 
+/// Replays up to 0.4.0 name none, and are of x86-64.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Architecture {
+    #[default]
+    #[serde(rename = "x86_64")]
+    X86,
+    #[serde(rename = "aarch64")]
+    Arm,
+}
+
+impl Architecture {
+    pub(crate) const OF_HOST: Self = if cfg!(target_arch = "aarch64") { Self::Arm } else { Self::X86 };
+
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::X86 => "x86-64",
+            Self::Arm => "aarch64",
+        }
+    }
+}
+
 impl Fingerprints {
     /// The fingerprints of a run that has just ended.
     pub fn of(guests: &GuestReport) -> Self {
@@ -44,7 +68,7 @@ impl Fingerprints {
     }
 
     pub(crate) fn of_paths(host: Host, paths: &BTreeSet<PathBuf>) -> Self {
-        let mut this = Self { host, ..Self::default() };
+        let mut this = Self { host, architecture: Architecture::OF_HOST, ..Self::default() };
         if let Ok(host) = examine_host() {
             this.cpu = host.cpu_model;
             this.cpuid_breakpoints = !host.hides_rdrand;

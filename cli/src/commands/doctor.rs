@@ -36,7 +36,8 @@ pub(crate) fn run(args: &DoctorArgs, term: &Terminal) -> Exit {
     if args.seccomp_profile {
         let refused =
             json!({ "names": Vec::from_iter(REFUSED_CALLS.split(' ')), "action": "SCMP_ACT_ERRNO" });
-        term.json(&json!({ "defaultAction": "SCMP_ACT_ALLOW", "architectures": ["SCMP_ARCH_X86_64"], "syscalls": [refused] }));
+        let architecture = format!("SCMP_ARCH_{}", std::env::consts::ARCH.to_uppercase());
+        term.json(&json!({ "defaultAction": "SCMP_ACT_ALLOW", "architectures": [architecture], "syscalls": [refused] }));
         return Exit::Holds;
     }
     if let Some(shortage) = stack::shortage_of_programs() {
@@ -56,6 +57,12 @@ pub(crate) fn run(args: &DoctorArgs, term: &Terminal) -> Exit {
                 &format!("{verdict}: this machine can supervise programs\n{}", promises(&host)),
             );
             Exit::Holds
+        }
+        // The flaw of a host comes with its own remedy.
+        Err(flaw) if flaw.kind() == ErrorKind::Unsupported && flaw.raw_os_error().is_none() => {
+            let refusal = term.paint(out, Style::Red, "no");
+            term.write_summary(out, &format!("{refusal}: this machine cannot supervise programs: {flaw}\n"));
+            Exit::BadInput
         }
         Err(error) => {
             let refusal = term.paint(out, Style::Red, "no");
@@ -86,8 +93,12 @@ fn promises(host: &HostFacts) -> String {
              so its runs may differ from those on other machines."
         }
     };
+    let digest = match host.has_pinned_digest {
+        true => "a small program gives the same as on other machines",
+        false => "a small program gives another one than on other machines, so replays may differ too",
+    };
     format!(
-        "CPU         {}\nkernel      {}\nfeatures    {features}\nCPUID       {trap}\n",
+        "CPU         {}\nkernel      {}\nfeatures    {features}\nCPUID       {trap}\ndigest      {digest}\n",
         host.cpu_model, host.kernel
     )
 }

@@ -65,6 +65,10 @@ pub(crate) fn run(args: &ShelfArgs, term: &Terminal) -> Result<Exit, Problem> {
     if installs && let Some(why) = UNAVAILABLE {
         return Err(Problem::refused("the shelf's systems cannot run here", why));
     }
+    // The catalogue names the packages and folders of x86-64.
+    if installs && cfg!(not(target_arch = "x86_64")) {
+        return Err(Problem::refused("the shelf has systems only for x86-64", "install the system yourself"));
+    }
     let done = match &args.command {
         None | Some(ShelfCommand::List) => list::run(&catalogue(from)?, term),
         Some(ShelfCommand::Install(releases)) => install(releases, from, term),

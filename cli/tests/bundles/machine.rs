@@ -36,6 +36,20 @@ fn bundle_of_format_1_opens() {
     has(&probe_output(&dir, &format!("{ROOT}cli/tests/bundles/probe.bundle"), "cpu"), &["constant a20fa20f"]);
 }
 
+#[test]
+fn replay_of_another_processor_is_refused() {
+    let Some(dir) = dir("machine-other", &["tar"]) else { return };
+    let bundle = format!("{ROOT}cli/tests/bundles/probe.bundle");
+    let replay =
+        Command::new("tar").args(["xOf", &bundle, "replay.json"]).output().expect("tar should start").stdout;
+    let text = String::from_utf8_lossy(&replay);
+    dir.write(
+        "arm.json",
+        text.replace(r#""fingerprints": {"#, r#""fingerprints": {"architecture": "aarch64","#),
+    );
+    has(&dir.line("replay arm.json --allow-commands").exits(2).err, &["arm.json", "ran on aarch64"]);
+}
+
 /// The lines of a script that begin with `seen`. The run must end with the script.
 fn seen_by(dir: &TestDir, script: &str, trap: &str) -> Vec<String> {
     dir.write("app.py", format!("import time\ntime.sleep(1)\n{script}"));

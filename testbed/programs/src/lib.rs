@@ -148,7 +148,7 @@ impl Testbed {
     }
 
     /// Runs an unmodified binary on each node, instead of a program. `arguments` may have the placeholders of a
-    /// scenario's `cluster.command`, such as `{address}` and `{data}`. This needs the feature `commands` and x86-64 Linux.
+    /// scenario's `cluster.command`, such as `{address}` and `{data}`. This needs the feature `commands` and Linux.
     ///
     /// # Panics
     /// If the path has a NUL byte.

@@ -1,6 +1,6 @@
 //! Runs unmodified Linux programs as nodes and clients.
 //!
-//! A run needs the feature `commands` and x86-64 Linux. The checks of its commands build everywhere.
+//! A run needs the feature `commands` and Linux on x86-64 or aarch64. The checks of its commands build everywhere.
 //!
 //! | Module | Subject |
 //! |---|---|
@@ -50,7 +50,11 @@ pub const SYSTEM_NAME: &str = "command";
 /// Why this build cannot run commands, with the remedy. `None` if it can.
 pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
     None
-} else if cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+} else if cfg!(not(any(target_arch = "x86_64", target_arch = "aarch64"))) {
+    Some(
+        "Linux programs need Linux on x86-64 or aarch64; use such a machine, or emulate a whole one with QEMU",
+    )
+} else if cfg!(target_os = "linux") {
     Some("this build lacks the feature `commands`; build Seedbed with its default features")
 } else if cfg!(all(windows, target_arch = "x86_64")) {
     Some("Linux programs need Linux; run Seedbed in WSL 2")
@@ -58,7 +62,9 @@ pub const UNAVAILABLE: Option<&str> = if cfg!(supervises) {
     Some("Linux programs need Linux; run Seedbed in a Linux container or virtual machine")
 } else {
     // Rosetta and qemu-user run x86-64 containers without ptrace.
-    Some("Linux programs need x86-64 Linux; use such a machine, or emulate a whole one with QEMU")
+    Some(
+        "Linux programs need Linux; run Seedbed in an arm64 container or virtual machine with Linux 6.12 or newer",
+    )
 };
 
 /// Carries out a run with the observers of a context.
@@ -77,6 +83,8 @@ pub struct HostFacts {
     pub kernel: String,
     /// The version of the Linux that commands see.
     pub linux_version: u32,
+    /// Whether a small program gives the same digest as on other hosts.
+    pub has_pinned_digest: bool,
 }
 
 /// Every kind of fault that a scenario can name: the released [`KINDS`], and then the services' own.

@@ -22,7 +22,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sim::Digest;
 
-use crate::fingerprint::Fingerprints;
+use crate::fingerprint::{Architecture, Fingerprints};
 use crate::limits;
 use crate::plan::{self, Branch};
 use crate::registry::{self, Named};
@@ -203,6 +203,17 @@ impl SavedRun {
         save_json(&Self { relative_folder, is_stray: false, ..self.clone() }, path)
     }
 
+    /// Refuses commands that were saved on another kind of processor. Its programs, calls and addresses all differ.
+    fn check_architecture(&self, path: &Path) -> Result<(), ReplayError> {
+        let saved = self.fingerprints.as_ref().map(|fingerprints| fingerprints.architecture);
+        let Some(saved) = saved.filter(|saved| *saved != Architecture::OF_HOST) else { return Ok(()) };
+        let (saved, own) = (saved.name(), Architecture::OF_HOST.name());
+        let cause = format!(
+            "its programs ran on {saved}, and this machine is {own}; replay it on {saved}, or sweep its scenario here"
+        );
+        Err(ReplayError::Io { path: path.display().to_string(), cause: std::io::Error::other(cause) })
+    }
+
     /// Refuses a run that this version cannot carry out. `path` and `text` are those of its file.
     fn validate(self, path: &str, text: &str) -> Result<Self, ReplayError> {
         let spec = &self.spec;
@@ -351,11 +362,13 @@ impl ReplayFile {
     /// Its variables get their present values. [`CommandSpec::require_variables`] names those that have none.
     ///
     /// # Errors
-    /// If the file is unreadable, truncated, of neither kind, or in an unknown format version.
+    /// If the file is unreadable, truncated, of neither kind, or in an unknown format version. If its commands ran on
+    /// another kind of processor.
     pub fn load_with_commands(path: &Path) -> Result<Self, ReplayError> {
         let (mut file, bundle) = Self::read(path)?;
         match &mut file {
             Self::Run(run) => {
+                run.check_architecture(path)?;
                 if let Some(bundle) = bundle {
                     run.unpack(&bundle).map_err(|cause| bundles::refusal(path, cause))?;
                 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::io;
 use std::path::{Path, PathBuf};
+use std::sync::LazyLock;
 
 use bundle::{EntryKind, Host};
 use process::{Command, DATA};
@@ -15,8 +16,10 @@ use harness::spec::VolumeSource;
 /// Supervises a tiny program.
 ///
 /// # Errors
-/// The kernel's refusal. A container gives `PermissionDenied` or `Unsupported`.
+/// The kernel's refusal. A container gives `PermissionDenied` or `Unsupported`. An error of the latter kind without a
+/// number names a flaw of the host, and its remedy.
 pub fn examine_host() -> io::Result<HostFacts> {
+    static HAS_PINNED_DIGEST: LazyLock<bool> = LazyLock::new(process::has_pinned_digest);
     process::check_tracing()?;
     Ok(HostFacts {
         cpu_model: process::cpu_model(),
@@ -24,6 +27,7 @@ pub fn examine_host() -> io::Result<HostFacts> {
         missing_cpu_features: process::missing_cpu_features(),
         kernel: std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim().to_owned(),
         linux_version: process::LINUX_VERSION,
+        has_pinned_digest: *HAS_PINNED_DIGEST,
     })
 }
 

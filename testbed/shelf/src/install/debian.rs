@@ -16,7 +16,7 @@ const PRIVATE_FILES: [(&str, &str); 5] = [
     ("State", ""),
     ("Cache", ""),
 ];
-/// Debian's folders of libraries (ld.so.conf of the package `libc6`). Commands run only on x86-64.
+/// Debian's folders of libraries (ld.so.conf of the package `libc6`). The shelf serves only x86-64.
 const LIBRARY_FOLDERS: [&str; 3] = ["usr/lib/x86_64-linux-gnu", "lib/x86_64-linux-gnu", "usr/lib"];
 const LOADER: &str = "ld-linux-x86-64.so.2";
 const GLIBC: [&str; 6] = ["libc.so", "libm.so", "libdl.so", "libpthread.so", "libresolv.so", "librt.so"];
