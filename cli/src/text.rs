@@ -96,13 +96,26 @@ pub(crate) fn table(indent: usize, lines: &[Vec<String>]) -> String {
     text
 }
 
-/// Quotes a word for a shell, if needed.
+/// Quotes a word for the platform's shell, if needed.
 pub(crate) fn quoted(word: &str) -> String {
-    let plain = |c: char| c.is_ascii_alphanumeric() || "-_./=:,@+%".contains(c);
-    if !word.is_empty() && word.chars().all(plain) {
+    if cfg!(windows) { quoted_for_powershell(word) } else { quoted_for_sh(word) }
+}
+
+fn is_plain(word: &str, marks: &str) -> bool {
+    !word.is_empty() && word.chars().all(|c| c.is_ascii_alphanumeric() || marks.contains(c))
+}
+
+fn quoted_for_sh(word: &str) -> String {
+    if is_plain(word, "-_./=:,@+%") { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
+}
+
+/// PowerShell takes typographic quotes for plain ones, and a doubled quote for text (its manual, "about_Quoting_Rules").
+fn quoted_for_powershell(word: &str) -> String {
+    if is_plain(word, r"-_./=:+%\") {
         return word.to_owned();
     }
-    format!("'{}'", word.replace('\'', r"'\''"))
+    let copies = |c: char| std::iter::repeat_n(c, if "'‘’‚‛".contains(c) { 2 } else { 1 });
+    format!("'{}'", String::from_iter(word.chars().flat_map(copies)))
 }
 
 /// The name that invokes this program. Another crate's binary keeps its path, because it is not on `PATH`.
@@ -172,8 +185,11 @@ mod tests {
 
     #[test]
     fn shell_words_are_quoted_only_when_needed() {
-        assert_eq!(quoted("net.loss=0.1"), "net.loss=0.1");
-        assert_eq!(quoted("a={ min = 1 }"), "'a={ min = 1 }'");
-        assert_eq!(quoted("it's"), r"'it'\''s'");
+        assert_eq!(quoted_for_powershell(r"C:\runs\a.json"), r"C:\runs\a.json");
+        assert_eq!(quoted_for_powershell("a,b"), "'a,b'");
+        assert_eq!(quoted_for_powershell("it's ‘so’"), "'it''s ‘‘so’’'");
+        assert_eq!(quoted_for_sh("net.loss=0.1"), "net.loss=0.1");
+        assert_eq!(quoted_for_sh("a={ min = 1 }"), "'a={ min = 1 }'");
+        assert_eq!(quoted_for_sh("it's"), r"'it'\''s'");
     }
 }

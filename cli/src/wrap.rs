@@ -9,6 +9,9 @@ use crate::text::table;
 const WIDTH_MAX: usize = 100;
 const WIDTH_MIN: usize = 30;
 
+/// The word that continues a command on the next line, in PowerShell or in a shell of Unix.
+const CONTINUATION: &str = if cfg!(windows) { "`" } else { "\\" };
+
 /// Words that stay on the line of the number before them.
 const UNITS: [&str; 8] = ["s", "ms", "us", "%", "B", "KiB", "MiB", "GiB"];
 
@@ -62,16 +65,16 @@ impl LineFolder {
         Vec::from_iter(text.split('\n').map(fold)).join("\n")
     }
 
-    /// A label and a command, with a line break at the end. Backslashes continue the command, so that it can be pasted.
+    /// A label and a command, with a line break at the end. Each folded line is continued, so that it can be pasted.
     pub(crate) fn command(self, label: &str, command: &str) -> String {
-        const CONTINUATION: &str = " \\";
         let whole = format!("{label}{command}");
         let Some(columns) = self.columns.filter(|columns| display_width(&whole) > *columns) else {
             return whole + "\n";
         };
         let indent = " ".repeat(label.len() - label.trim_start_matches(' ').len() + 4);
-        let options = options(columns - CONTINUATION.len()).initial_indent(label).subsequent_indent(&indent);
-        textwrap::wrap(command, options).join(&format!("{CONTINUATION}\n")) + "\n"
+        let options =
+            options(columns - 1 - CONTINUATION.len()).initial_indent(label).subsequent_indent(&indent);
+        textwrap::wrap(command, options).join(&format!(" {CONTINUATION}\n")) + "\n"
     }
 }
 
@@ -94,8 +97,7 @@ fn words(line: &str) -> Box<dyn Iterator<Item = Word<'_>> + '_> {
         let is_group = bare.len() == 3 && bare.bytes().all(|byte| byte.is_ascii_digit());
         let continues_number =
             previous.ends_with(|c: char| c.is_ascii_digit()) && (is_group || UNITS.contains(&bare));
-        // A backslash continues a folded command.
-        if position > indent && !(part.is_empty() || part == "\\" || is_quoted || continues_number) {
+        if position > indent && !(part.is_empty() || part == CONTINUATION || is_quoted || continues_number) {
             starts.push(position);
         }
         position += part.len() + 1;
@@ -145,6 +147,7 @@ mod tests {
     }
 
     #[test]
+    #[cfg(unix)]
     fn folded_command_has_the_same_words_for_a_shell() {
         let command = r"seedbed run --set 'a=it'\''s more than thirty columns wide' --seed 1";
         let folded = NARROW.text(&NARROW.command("again: ", command), 2);

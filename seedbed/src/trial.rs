@@ -408,7 +408,13 @@ impl Trial {
         // Drop the crate's name, because Cargo's test filter does not include it.
         let test = self.name.split_once("::").map_or(self.name, |(_, test)| test);
         let package = std::env::var("CARGO_PKG_NAME").map_or(String::new(), |name| format!(" -p {name}"));
-        format!("{REPLAY}={} cargo test{package} {test}", file.display())
+        let file = file.display();
+        if cfg!(windows) {
+            // PowerShell cannot set a variable for one command.
+            let file = file.to_string().replace('\'', "''");
+            return format!("$env:{REPLAY}='{file}'; cargo test{package} {test}; $env:{REPLAY}=$null");
+        }
+        format!("{REPLAY}={file} cargo test{package} {test}")
     }
 
     fn replay(&self, path: &Path) {
