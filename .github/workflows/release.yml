@@ -15,13 +15,15 @@ jobs:
       - run: bash .ci/full release
       - uses: actions/upload-artifact@v4
         with: { name: dist, path: target/dist }
+  platforms:
+    uses: ./.github/workflows/platforms.yml
   draft:
-    needs: build
+    needs: [build, platforms]
     runs-on: ubuntu-latest
     permissions: { contents: write }
     steps:
       - uses: actions/download-artifact@v4
-        with: { name: dist, path: dist }
+        with: { pattern: dist*, merge-multiple: true, path: dist }
       - run: gh release create "$GITHUB_REF_NAME" dist/* --repo "$GITHUB_REPOSITORY" --draft --notes "See CHANGELOG.md."
         env:
           GH_TOKEN: ${{ github.token }}

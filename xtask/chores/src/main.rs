@@ -159,6 +159,11 @@ enum Chore {
     Replays,
     /// Pack the program as an archive, a Debian package and a wheel.
     Dist,
+    /// Print the licences of the program's dependencies.
+    Licences {
+        /// The platform, such as aarch64-apple-darwin.
+        target: String,
+    },
     /// Reproduce published results and compare.
     Published,
     /// Run the scripts of sqllogictest through `seedbed sql`, and compare the results.
@@ -248,6 +253,7 @@ fn main() -> ExitCode {
         Chore::Fleet { trial } => exit_code("fleet", fleet::run(root, trial).map(|()| true)),
         Chore::Picture => exit_code("picture", pages::picture(root)),
         Chore::Dist => exit_code("dist", dist::run(root)),
+        Chore::Licences { target } => exit_code("licences", dist::print_licences(root, &target)),
         Chore::Replays => exit_code("replays", bugs::renew(root)),
         Chore::Published => ExitCode::from(u8::from(!published::run())),
         Chore::Sqllogictest { paths } => exit_code("sqllogictest", sqllogictest::run(root, &paths)),

@@ -35,3 +35,9 @@ pub(crate) fn run(root: &Path) -> io::Result<bool> {
     pack.current_dir(root).arg("xtask/chores/src/dist/pack.sh").args([built.join("seedbed"), licences]);
     Ok(pack.status()?.success())
 }
+
+/// The workflows pack the binaries of other platforms themselves.
+pub(crate) fn print_licences(root: &Path, target: &str) -> io::Result<bool> {
+    print!("{}", licences::of_dependencies(root, target)?);
+    Ok(true)
+}
