@@ -72,10 +72,12 @@ is_installed() {
     etcd-client) command -v etcdctl ;;
     etcd-server) command -v etcd ;;
     fonts-dejavu-core) fc-list --quiet 'DejaVu Sans' ;;
+    gcc-aarch64-linux-gnu) command -v aarch64-linux-gnu-gcc ;;
     golang-github-coreos-bbolt-dev) [ -d /usr/share/gocode/src/go.etcd.io/bbolt ] ;;
     golang-github-hashicorp-raft-boltdb-dev) [ -d /usr/share/gocode/src/github.com/hashicorp/raft-boltdb ] ;;
     golang-go) command -v go ;;
     iproute2) command -v ip ;;
+    libc6-dev-arm64-cross) [ -e /usr/aarch64-linux-gnu/include/stdio.h ] ;;
     libpython3.11-testsuite) [ -e /usr/lib/python3.11/test/test_os.py ] ;;
     nlohmann-json3-dev) [ -e /usr/include/nlohmann/json.hpp ] ;;
     # Debian's pgbench comes with the server. Its wrapper on the PATH comes with the client, and fails without the server.
@@ -85,6 +87,8 @@ is_installed() {
     python3-pip) /usr/bin/python3 -c 'import pip' ;;
     python3-wheel) /usr/bin/python3 -c 'import wheel' ;;
     python3-psycopg) /usr/bin/python3 -c 'import psycopg' ;;
+    qemu-system-arm) command -v qemu-system-aarch64 ;;
+    qemu-user) command -v qemu-aarch64 ;;
     *) command -v "$1" ;;
     esac >/dev/null 2>&1
 }
