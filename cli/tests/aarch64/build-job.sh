@@ -4,10 +4,12 @@ set -euo pipefail
 tests=$(realpath "$(dirname "$0")/..")
 busybox=$(realpath "$1/root/usr/bin/busybox")
 cd "$2"
-cp "$tests"/{aarch64/programs.sh,aarch64/store.toml,store.py,bundles/probe.bundle} .
+cp "$tests"/{aarch64/programs.sh,aarch64/*.toml,store.py,bundles/probe.bundle} .
 cp "$tests/races/scenario.toml" race.toml
 sed --quiet '/^.*toml file=redis.toml/,/^$/ { /^[^`]/p }' "$tests/../../README.md" >redis.toml
 aarch64-linux-gnu-gcc -O2 -g -pthread "$tests/races/unlocked.c" -o unlocked
+# Its atomic operations become exclusive sequences.
+aarch64-linux-gnu-gcc -O2 -g -pthread -mno-outline-atomics "$tests/races/busy.c" -o busy
 GOARCH=arm64 CGO_ENABLED=0 go build -trimpath "$tests/races/owner.go"
 
 # The archive has one image for each processor, as `docker save` writes them. Only that for arm64 has a program.

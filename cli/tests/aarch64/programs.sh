@@ -57,12 +57,22 @@ check_race() {
     expect 0 sweep race.toml --seeds 0..3 --set cluster.options.mode=fixed
 }
 
+# The program prints BROKEN once its wait has ended. Only a loop that changes memory is a busy one.
+check_loops() {
+    expect 1 run busy.toml
+    has 'BROKEN after'
+    if grep '^busy loop' output; then exit 1; fi
+    expect 1 run busy.toml --set cluster.options.mode=memory
+    has 'BROKEN after'
+    has '^busy loop .* count_in_memory'
+}
+
 check_image() {
     expect 0 run compose.yaml --images images.tar --set budget.time=1s --trace trace
     grep 'prints aarch64' trace
 }
 
-[ $# -gt 0 ] || set -- host digests lost_write race image
+[ $# -gt 0 ] || set -- host digests lost_write race loops image
 for check in "$@"; do
     "check_$check"
 done

@@ -25,8 +25,12 @@ __attribute__((noinline)) static long await_flag(void) {
 
 __attribute__((noinline)) static long count_in_memory(void) {
     static long counter;
+#ifdef __aarch64__
+    while (!flag) __asm__ volatile("ldr x9, %0; add x9, x9, #256; str x9, %0; mov x9, #0" : "+m"(counter) : : "x9");
+#else
     // A sum that keeps its lowest byte also keeps the processor's flags.
     while (!flag) __asm__ volatile("addq $256, %0" : "+m"(counter));
+#endif
     return counter / 256;
 }
 

@@ -275,3 +275,63 @@ pub(crate) fn stores_of_step(tracee: &Tracee, registers: &Registers) -> Option<V
     });
     Some(Vec::from_iter(store))
 }
+
+/// The GNU assembler has encoded all words.
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn access_has_its_kind_and_offset() {
+        let registers = Registers::ZERO.with_operand(3, (-5_i32 as u32).into());
+        for (text, word, access, offset) in [
+            ("str x1, [x2, #24]", 0xf900_0c41, Access::Store, 24),
+            ("strb w1, [x2, #-3]!", 0x381f_dc41, Access::Store, -3),
+            ("str x1, [x2], #8", 0xf800_8441, Access::Store, 0),
+            ("str q1, [x2, #32]", 0x3d80_0841, Access::Store, 32),
+            ("str w1, [x2, w3, sxtw #2]", 0xb823_d841, Access::Store, -20),
+            ("stp x1, x4, [x2, #-16]", 0xa93f_1041, Access::Store, -16),
+            ("stp q1, q4, [x2, #64]", 0xad02_1041, Access::Store, 64),
+            ("stlr w1, [x2]", 0x889f_fc41, Access::Store, 0),
+            ("st1 {v0.16b}, [x2]", 0x4c00_7040, Access::Store, 0),
+            ("ldrsw x1, [x2, #8]", 0xb980_0841, Access::Load, 8),
+            ("ldapr x1, [x2]", 0xf8bf_c041, Access::Load, 0),
+            ("ldaddal x1, x4, [x2]", 0xf8e1_0044, Access::Atomic, 0),
+            ("casp x0, x1, x4, x5, [x2]", 0x4820_7c44, Access::Atomic, 0),
+            ("ldaxr x1, [x2]", 0xc85f_fc41, Access::ExclusiveLoad, 0),
+            ("stlxp w6, x0, x1, [x2]", 0xc826_8440, Access::ExclusiveStore, 0),
+        ] {
+            assert!(Word(word).access() == Some(access), "{text}");
+            assert_eq!((Word(word).base(), Word(word).offset(&registers)), (2, offset), "{text}");
+        }
+    }
+
+    #[test]
+    fn constants_and_the_inside_of_an_exclusive_sequence_get_no_breakpoint() {
+        // ldaxr, cmp, b.ne to the ldr, stlxr w6, cbnz, ldr of the constant, bl, and the constant.
+        let words: [u32; 9] = [
+            0xc85f_fc41,
+            0xeb03_003f,
+            0x5400_0061,
+            0xc806_fc44,
+            0x35ff_ff86,
+            0x5800_0040,
+            0x97ff_fffa,
+            0x0000_0000,
+            0x0000_0000,
+        ];
+        let code = bytemuck::bytes_of(&words);
+        let sequence = ExclusiveSequence::at(code, 0).expect("the code begins with a sequence");
+        assert_eq!((sequence.exits, sequence.status), (vec![16, 20], 6));
+        let found = instructions(code, 0);
+        let facts = Vec::from_iter(found.iter().map(|it| (it.address, it.is_atomic, it.callee)));
+        assert_eq!(facts, [(0, true, None), (16, false, None), (20, false, None), (24, false, Some(0))]);
+    }
+
+    #[test]
+    fn linker_stub_begins_at_its_landing_pad() {
+        let words: [u32; 3] = [0xd503_245f, 0xb000_0110, 0xf940_0e11];
+        let stubs = linker_stubs(bytemuck::bytes_of(&words), 0x1_0060);
+        assert_eq!(Vec::from_iter(stubs.iter().map(|it| (it.address, it.slot))), [(0x1_0060, 0x3_1018)]);
+    }
+}

@@ -48,8 +48,10 @@ fn swapped_for_clone(call: i32, mut arguments: [u64; 6]) -> [u64; 6] {
 }
 
 impl Registers {
+    pub(super) const ZERO: Self = Self { words: [0; _], call: NO_CALL };
+
     pub(crate) fn of(thread: Pid) -> nix::Result<Self> {
-        let mut this = Self { words: [0; _], call: NO_CALL };
+        let mut this = Self::ZERO;
         read_register_set(thread, libc::NT_PRSTATUS, bytes_of_mut(&mut this.words))?;
         read_register_set(thread, NT_ARM_SYSTEM_CALL, bytes_of_mut(&mut this.call))?;
         Ok(this)
