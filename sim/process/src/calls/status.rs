@@ -128,8 +128,8 @@ impl Call<'_> {
         let numbers = |device| [libc::major(device), libc::minor(device)];
         let extended = ExtendedStat {
             mask: libc::STATX_BASIC_STATS | if is_aligned { libc::STATX_DIOALIGN } else { 0 },
-            block_bytes: stat.block_bytes as u32,
-            links: stat.links as u32,
+            block_bytes: stat.block_bytes as _,
+            links: stat.links as _,
             user: stat.user,
             group: stat.group,
             mode: stat.mode,
