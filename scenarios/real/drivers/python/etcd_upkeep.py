@@ -50,4 +50,6 @@ def tend_alarms(member: str, history: History) -> None:
                 UNANSWERED.pop()
     elif random.random() < 0.08:
         ALARMED.set()
-        ask(member, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=answer["header"]["member_id"])
+        # etcd 3.4.3 lists its alarms without a header. It accepts an alarm that names no member.
+        owner = answer.get("header", {}).get("member_id", 0)
+        ask(member, "maintenance/alarm", action="ACTIVATE", alarm="NOSPACE", memberID=owner)
