@@ -130,10 +130,11 @@ impl SignalAction {
     pub(crate) fn with_restorer(self) -> Self {
         /// From `include/uapi/asm/signal.h` of both processors.
         const SA_RESTORER: u64 = 0x0400_0000;
-        match restorer_address().filter(|_| self.flags & SA_RESTORER == 0) {
-            Some(restorer) => Self { flags: self.flags | SA_RESTORER, restorer: restorer as usize, ..self },
-            None => self,
+        if self.flags & SA_RESTORER != 0 {
+            return self;
         }
+        let Some(restorer) = restorer_address() else { return self };
+        Self { flags: self.flags | SA_RESTORER, restorer: restorer as usize, ..self }
     }
 
     pub(crate) fn disposition(self, number: i32) -> Disposition {

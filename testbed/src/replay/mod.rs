@@ -207,7 +207,8 @@ impl SavedRun {
     fn check_architecture(&self, path: &Path) -> Result<(), ReplayError> {
         let saved = self.fingerprints.as_ref().map(|fingerprints| fingerprints.architecture);
         let Some(saved) = saved.filter(|saved| *saved != Architecture::OF_HOST) else { return Ok(()) };
-        let (saved, own) = (saved.name(), Architecture::OF_HOST.name());
+        let saved = saved.name();
+        let own = Architecture::OF_HOST.name();
         let cause = format!(
             "its programs ran on {saved}, and this machine is {own}; replay it on {saved}, or sweep its scenario here"
         );

@@ -10,10 +10,11 @@
 //! | [`stubs`] | the code of ours that guests run |
 //! | [`traps`] | a saving at each stop, if the processor allows one |
 //!
-//! `bash .ci/full aarch64` runs this crate's tests on an emulated aarch64 machine.
+//! `bash .ci/full aarch64-calls` runs this crate's tests on an emulated aarch64 machine.
 
 #[cfg(target_arch = "aarch64")]
 mod aarch64;
+mod guest_code;
 #[cfg(target_arch = "x86_64")]
 mod x86_64;
 

@@ -219,11 +219,11 @@ pub(crate) fn instructions(code: &[u8], start: u64) -> Vec<Instruction> {
     let facts = |(address, word): (u64, Word)| {
         let (branch, target) = word.branch(address).unzip();
         let target = target.flatten();
-        let shared_access = word.access().filter(|_| word.base() != STACK_POINTER);
+        let shared_access = if word.base() == STACK_POINTER { None } else { word.access() };
         Instruction {
             address,
             target,
-            callee: target.filter(|_| branch != Some(Branch::ConditionalJump)),
+            callee: if branch == Some(Branch::ConditionalJump) { None } else { target },
             may_branch: matches!(branch, Some(Branch::Call | Branch::ConditionalJump)),
             is_atomic: matches!(word.access(), Some(Access::Atomic | Access::ExclusiveLoad)),
             is_load: shared_access == Some(Access::Load),

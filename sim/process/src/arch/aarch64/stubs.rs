@@ -7,6 +7,7 @@
 use nix::libc;
 
 use crate::abi::SECOND;
+use crate::arch::guest_code::guest_code;
 use crate::trace::VDSO_CODE_ADDRESS;
 use crate::trace::page::{BUDGET_AT, MONOTONIC_AT, PAGE_ADDRESS, READ_NANOS_MAX, STEP_AT, WALL_OFFSET_AT};
 
@@ -22,15 +23,10 @@ pub(crate) const RESTORER_AT: Option<usize> = Some(VDSO_CODE_BYTES / 3 * 2);
 /// The size of the vDSO's code. Its three functions begin at thirds of it.
 pub(crate) const VDSO_CODE_BYTES: usize = 480;
 
-// The code is data to us: only guests run it. Each function takes one read from the budget, and makes the real call once
-// that is spent. So a loop on the clock yields. Clocks 0 and 5 are wall clocks. Clocks 2 and 3 count CPU time, and
-// need the real call like those above 7.
-std::arch::global_asm!(
-    ".pushsection .rodata.seedbed_vdso_code, \"a\"",
-    ".balign 4",
-    ".globl seedbed_vdso_code",
-    ".hidden seedbed_vdso_code",
-    "seedbed_vdso_code:",
+// Each function takes one read from the budget, and makes the real call once that is spent. So a loop on the clock
+// yields. Clocks 0 and 5 are wall clocks. Clocks 2 and 3 count CPU time, and need the real call like those above 7.
+guest_code! {
+    static VDSO_CODE: [u8; VDSO_CODE_BYTES] = "seedbed_vdso_code";
     // clock_gettime(clock, timespec)
     "mov x8, #{clock_gettime}", "cmp w0, #7", "b.hi 8f", "sub w2, w0, #2", "cmp w2, #1", "b.ls 8f",
     "mov w10, w0", "mov x11, x1", "mov x12, #1",
@@ -50,8 +46,6 @@ std::arch::global_asm!(
     // rt_sigreturn(). Unwinders recognise exactly these instructions (`arch/arm64/kernel/vdso/sigreturn.S`).
     ".org seedbed_vdso_code + 2 * {third}",
     "mov x8, #{rt_sigreturn}", "svc #0",
-    ".org seedbed_vdso_code + 3 * {third}",
-    ".popsection",
     clock_gettime = const libc::SYS_clock_gettime,
     gettimeofday = const libc::SYS_gettimeofday,
     rt_sigreturn = const libc::SYS_rt_sigreturn,
@@ -63,24 +57,14 @@ std::arch::global_asm!(
     step_max = const READ_NANOS_MAX,
     second = const SECOND,
     third = const VDSO_CODE_BYTES / 3,
-);
-
-// SAFETY: the assembly above defines this symbol in read-only memory, and its last `.org` pads it to this size.
-unsafe extern "C" {
-    #[link_name = "seedbed_vdso_code"]
-    pub(crate) safe static VDSO_CODE: [u8; VDSO_CODE_BYTES];
 }
 
 /// The size of the code of `libvoidstar.so`. Its three routines begin at thirds of it.
 pub(crate) const VOIDSTAR_CODE_BYTES: usize = 384;
 
-// Only guests run this code too. It expects the path of the records' file right after its end.
-std::arch::global_asm!(
-    ".pushsection .rodata.seedbed_voidstar_code, \"a\"",
-    ".balign 4",
-    ".globl seedbed_voidstar_code",
-    ".hidden seedbed_voidstar_code",
-    "seedbed_voidstar_code:",
+// It expects the path of the records' file right after its end.
+guest_code! {
+    static VOIDSTAR_CODE: [u8; VOIDSTAR_CODE_BYTES] = "seedbed_voidstar_code";
     // fuzz_json_data(record, len). The stack gets the record's `iovec`, that of a newline, and the newline.
     "stp x0, x1, [sp, #-48]!", "add x2, sp, #32", "mov x3, #1", "stp x2, x3, [sp, #16]", "mov x3, #10", "str x3, [x2]",
     // The file is opened each time, because a program may close descriptors that it does not know.
@@ -99,7 +83,6 @@ std::arch::global_asm!(
     "mov x0, #0", "ret",
     ".org seedbed_voidstar_code + 3 * {third}",
     "3:",
-    ".popsection",
     working_folder = const libc::AT_FDCWD,
     flags = const libc::O_WRONLY | libc::O_APPEND | libc::O_CREAT | libc::O_CLOEXEC,
     mode = const 0o666,
@@ -108,24 +91,14 @@ std::arch::global_asm!(
     close = const libc::SYS_close,
     getrandom = const libc::SYS_getrandom,
     third = const VOIDSTAR_CODE_BYTES / 3,
-);
-
-// SAFETY: the assembly above defines this symbol in read-only memory, and its last `.org` pads it to this size.
-unsafe extern "C" {
-    #[link_name = "seedbed_voidstar_code"]
-    pub(crate) safe static VOIDSTAR_CODE: [u8; VOIDSTAR_CODE_BYTES];
 }
 
 /// The size of the code of the [probe](crate::probe).
 pub(crate) const PROBE_CODE_BYTES: usize = 192;
 
 // It stores each fact in a new page, and then writes those bytes.
-std::arch::global_asm!(
-    ".pushsection .rodata.seedbed_probe_code, \"a\"",
-    ".balign 4",
-    ".globl seedbed_probe_code",
-    ".hidden seedbed_probe_code",
-    "seedbed_probe_code:",
+guest_code! {
+    static PROBE_CODE: [u8; PROBE_CODE_BYTES] = "seedbed_probe_code";
     // The addresses of a mapping, the stack and the heap.
     "mov x0, #0", "mov x1, #4096", "mov x2, #{rights}", "mov x3, #{flags}", "mov x5, #0", "mov x8, #{mmap}", "svc #0",
     "mov x19, x0", "mov x1, sp", "stp x0, x1, [x19]", "mov x0, #0", "mov x8, #{brk}", "svc #0", "str x0, [x19, #16]",
@@ -137,21 +110,12 @@ std::arch::global_asm!(
     // An exclusive sequence, which must succeed in single steps too.
     "2: ldxr x0, [x19]", "add x0, x0, #1", "stxr w1, x0, [x19]", "cbnz w1, 2b",
     "mov x0, #1", "mov x1, x19", "mov x2, #88", "mov x8, #{write}", "svc #0",
-    ".org seedbed_probe_code + {len}",
-    ".popsection",
     rights = const libc::PROT_READ | libc::PROT_WRITE,
     flags = const libc::MAP_PRIVATE | libc::MAP_ANONYMOUS,
     mmap = const libc::SYS_mmap,
     brk = const libc::SYS_brk,
     write = const libc::SYS_write,
     vdso = const VDSO_CODE_ADDRESS,
-    len = const PROBE_CODE_BYTES,
-);
-
-// SAFETY: the assembly above defines this symbol in read-only memory, and its last `.org` pads it to this size.
-unsafe extern "C" {
-    #[link_name = "seedbed_probe_code"]
-    pub(crate) safe static PROBE_CODE: [u8; PROBE_CODE_BYTES];
 }
 
 /// The hash of the probe's output, in QEMU.

@@ -4,6 +4,7 @@
 
 use nix::libc;
 
+use crate::arch::guest_code::guest_code;
 use crate::trace::VDSO_CODE_ADDRESS;
 use crate::trace::page::{BUDGET_AT, MONOTONIC_AT, PAGE_ADDRESS, READ_NANOS_MAX, STEP_AT, WALL_OFFSET_AT};
 
@@ -18,14 +19,10 @@ pub(crate) const RESTORER_AT: Option<usize> = None;
 /// The size of the vDSO's code. Its three functions begin at thirds of it.
 pub(crate) const VDSO_CODE_BYTES: usize = 480;
 
-// The code is data to us: only guests run it. Each function takes one read from the budget, and makes the real call once
-// that is spent. So a loop on the clock yields. Clocks 0 and 5 are wall clocks. Clocks 2 and 3 count CPU time, and
-// need the real call like those above 7.
-std::arch::global_asm!(
-    ".pushsection .rodata.seedbed_vdso_code, \"a\"",
-    ".globl seedbed_vdso_code",
-    ".hidden seedbed_vdso_code",
-    "seedbed_vdso_code:",
+// Each function takes one read from the budget, and makes the real call once that is spent. So a loop on the clock
+// yields. Clocks 0 and 5 are wall clocks. Clocks 2 and 3 count CPU time, and need the real call like those above 7.
+guest_code! {
+    static VDSO_CODE: [u8; VDSO_CODE_BYTES] = "seedbed_vdso_code";
     // clock_gettime(clock, timespec)
     "mov eax, 228", "cmp edi, 7", "ja 8f", "lea ecx, [rdi - 2]", "cmp ecx, 1", "jbe 8f",
     "movabs r8, {page}", "sub qword ptr [r8 + {budget}], 1", "js 8f",
@@ -50,8 +47,6 @@ std::arch::global_asm!(
     "mov eax, 201", "movabs r8, {page}", "sub qword ptr [r8 + {budget}], 1", "js 8b",
     "call 6b", "add rax, [r8 + {wall}]", "call 7b", "test rdi, rdi", "jz 4f", "mov [rdi], rax",
     "4: ret",
-    ".org seedbed_vdso_code + 3 * {third}",
-    ".popsection",
     page = const PAGE_ADDRESS,
     monotonic = const MONOTONIC_AT,
     wall = const WALL_OFFSET_AT,
@@ -59,24 +54,15 @@ std::arch::global_asm!(
     step = const STEP_AT,
     step_max = const READ_NANOS_MAX,
     third = const VDSO_CODE_BYTES / 3,
-);
-
-// SAFETY: the assembly above defines this symbol in read-only memory, and its last `.org` pads it to this size.
-unsafe extern "C" {
-    #[link_name = "seedbed_vdso_code"]
-    pub(crate) safe static VDSO_CODE: [u8; VDSO_CODE_BYTES];
 }
 
 /// The size of the code of `libvoidstar.so`. Its three routines begin at thirds of it.
 pub(crate) const VOIDSTAR_CODE_BYTES: usize = 288;
 
-// Only guests run this code too. It expects the path of the records' file right after its end. It changes no register
-// that a function must preserve (System V ABI for AMD64, §3.2.1).
-std::arch::global_asm!(
-    ".pushsection .rodata.seedbed_voidstar_code, \"a\"",
-    ".globl seedbed_voidstar_code",
-    ".hidden seedbed_voidstar_code",
-    "seedbed_voidstar_code:",
+// It expects the path of the records' file right after its end. It changes no register that a function must
+// preserve (System V ABI for AMD64, §3.2.1).
+guest_code! {
+    static VOIDSTAR_CODE: [u8; VOIDSTAR_CODE_BYTES] = "seedbed_voidstar_code";
     // fuzz_json_data(record, len). The stack gets a newline, its `iovec`, and that of the record.
     "push 10", "mov rax, rsp", "push 1", "push rax", "push rsi", "push rdi",
     // The file is opened each time, because a program may close descriptors that it does not know.
@@ -94,7 +80,6 @@ std::arch::global_asm!(
     "xor eax, eax", "ret",
     ".org seedbed_voidstar_code + 3 * {third}",
     "3:",
-    ".popsection",
     flags = const libc::O_WRONLY | libc::O_APPEND | libc::O_CREAT | libc::O_CLOEXEC,
     mode = const 0o666,
     open = const libc::SYS_open,
@@ -102,23 +87,14 @@ std::arch::global_asm!(
     close = const libc::SYS_close,
     getrandom = const libc::SYS_getrandom,
     third = const VOIDSTAR_CODE_BYTES / 3,
-);
-
-// SAFETY: the assembly above defines this symbol in read-only memory, and its last `.org` pads it to this size.
-unsafe extern "C" {
-    #[link_name = "seedbed_voidstar_code"]
-    pub(crate) safe static VOIDSTAR_CODE: [u8; VOIDSTAR_CODE_BYTES];
 }
 
 /// The size of the code of the [probe](crate::probe).
 pub(crate) const PROBE_CODE_BYTES: usize = 128;
 
 // It stores each fact in a new page, and then writes those bytes.
-std::arch::global_asm!(
-    ".pushsection .rodata.seedbed_probe_code, \"a\"",
-    ".globl seedbed_probe_code",
-    ".hidden seedbed_probe_code",
-    "seedbed_probe_code:",
+guest_code! {
+    static PROBE_CODE: [u8; PROBE_CODE_BYTES] = "seedbed_probe_code";
     // The addresses of a mapping, the stack and the heap.
     "xor edi, edi", "mov esi, 4096", "mov edx, {rights}", "mov r10d, {flags}", "xor r9d, r9d", "mov eax, {mmap}", "syscall",
     "mov rbp, rax", "mov [rbp], rax", "mov [rbp + 8], rsp", "mov eax, {brk}", "syscall", "mov [rbp + 16], rax",
@@ -128,20 +104,12 @@ std::arch::global_asm!(
     "mov eax, 0x80000002", "cpuid", "mov [rbp + 48], rax",
     "mov edi, 1", "mov rsi, rbp", "mov edx, 56", "mov eax, {write}", "syscall",
     ".org seedbed_probe_code + {len}, 0xcc",
-    ".popsection",
     rights = const libc::PROT_READ | libc::PROT_WRITE,
     flags = const libc::MAP_PRIVATE | libc::MAP_ANONYMOUS,
     mmap = const libc::SYS_mmap,
     brk = const libc::SYS_brk,
     write = const libc::SYS_write,
     vdso = const VDSO_CODE_ADDRESS,
-    len = const PROBE_CODE_BYTES,
-);
-
-// SAFETY: the assembly above defines this symbol in read-only memory, and its last `.org` pads it to this size.
-unsafe extern "C" {
-    #[link_name = "seedbed_probe_code"]
-    pub(crate) safe static PROBE_CODE: [u8; PROBE_CODE_BYTES];
 }
 
 /// The hash of the probe's output, on an AMD EPYC.
