@@ -155,10 +155,12 @@ fn run() -> Exit {
 }
 
 fn parse() -> Result<Args, clap::Error> {
+    // The shells of Windows leave wildcards to the program. Elsewhere these are the plain arguments.
+    let words = Vec::from_iter(wild::args_os());
     // Only an error can show the help, so only then is its page built.
     let mut matches = Args::command()
-        .try_get_matches()
-        .or_else(|_| help::command(std::env::args_os().any(|word| word == "-h")).try_get_matches())?;
+        .try_get_matches_from(&words)
+        .or_else(|_| help::command(words.iter().any(|word| word == "-h")).try_get_matches_from(&words))?;
     // Parsed seeds no longer tell `100` from `100..101`, so look at the text.
     let commands = iter::successors(Some(&matches), |outer| Some(outer.subcommand()?.1));
     let seeds = commands.filter_map(|command| command.try_get_raw("seeds").ok()?).flatten();

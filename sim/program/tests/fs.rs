@@ -4,7 +4,6 @@ use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::io::{self, ErrorKind, SeekFrom};
-use std::path::Path;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -65,7 +64,8 @@ impl TestMachine {
 
 /// The kind that `std` gives to EIO. It has no stable name.
 fn uncategorized_kind() -> ErrorKind {
-    const EIO: i32 = 5;
+    // On Windows, 5 means that access is denied. `ERROR_IO_DEVICE` is its EIO (Win32, "System Error Codes").
+    const EIO: i32 = if cfg!(windows) { 1117 } else { 5 };
     io::Error::from_raw_os_error(EIO).kind()
 }
 
@@ -252,7 +252,7 @@ fn read_dir_order_depends_on_the_seed() {
                 (read_dir("/d").await.expect("the test directory should exist"), Vec::new());
             while let Some(entry) = entries.next_entry().await.expect("listing a directory should succeed") {
                 let is_file = entry.file_type().await.expect("the test file should exist").is_file();
-                assert_eq!(entry.path(), Path::new("/d").join(entry.file_name()));
+                assert_eq!(entry.path().display().to_string(), format!("/d/{}", entry.file_name().display()));
                 names.push((entry.file_name().into_string().expect("file names should be UTF-8"), is_file));
             }
             names

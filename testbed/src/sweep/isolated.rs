@@ -93,6 +93,12 @@ fn ask<T: DeserializeOwned>(program: &OsString, arguments: &[OsString], request:
     // Ctrl-C goes to the terminal's process group, and must not look like a crash of the child.
     #[cfg(unix)]
     std::os::unix::process::CommandExt::process_group(&mut command, 0);
+    #[cfg(windows)]
+    {
+        /// It disables Ctrl-C for the child (Win32, "Process Creation Flags").
+        const CREATE_NEW_PROCESS_GROUP: u32 = 0x200;
+        std::os::windows::process::CommandExt::creation_flags(&mut command, CREATE_NEW_PROCESS_GROUP);
+    }
     let mut child = command.spawn()?;
     // If the child has died early, its status says more than this error.
     let _ = child.stdin.take().expect("the input is piped").write_all(&serde_json::to_vec(request)?);

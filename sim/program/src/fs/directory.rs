@@ -98,7 +98,17 @@ impl ReadDir {
     /// # Errors
     /// None; the signature is tokio's.
     pub async fn next_entry(&mut self) -> io::Result<Option<DirEntry>> {
-        Ok(self.names.next().map(|name| DirEntry { path: self.path.join(&name), name }))
+        Ok(self.names.next().map(|name| DirEntry { path: self.path_of(&name), name }))
+    }
+
+    /// `Path::join` would use a backslash on Windows, and a program must see the same paths on each host.
+    fn path_of(&self, name: &str) -> PathBuf {
+        let mut path = self.path.clone().into_os_string();
+        if !path.as_encoded_bytes().ends_with(b"/") {
+            path.push("/");
+        }
+        path.push(name);
+        path.into()
     }
 }
 
