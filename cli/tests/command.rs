@@ -84,6 +84,11 @@ impl TestDir {
         fs::read_to_string(self.0.join(file)).expect(file)
     }
 
+    /// How a message names a file that cannot be opened. The words are those of the operating system.
+    fn error_of(&self, file: &str) -> String {
+        format!("{file}: {}", fs::File::open(self.0.join(file)).expect_err(file))
+    }
+
     /// The one file in a folder.
     pub(crate) fn only_file(&self, folder: &str) -> String {
         let files: Vec<_> = fs::read_dir(self.0.join(folder)).expect(folder).collect();
@@ -222,7 +227,7 @@ fn usage_errors_exit_with_code_2_and_a_hint() {
     assert!(stderr(&[]).contains("Usage: seedbed <COMMAND>"));
     let missing = stderr(&["run", "smal.toml"]);
     assert!(
-        missing.contains("smal.toml: No such file") && missing.contains("did you mean smal"),
+        missing.contains(&dir.error_of("smal.toml")) && missing.contains("did you mean smal"),
         "{missing}"
     );
     assert!(stderr(&["run", "small.toml", "--bug", "vote-not-durabel"]).contains("'vote-not-durable'"));
@@ -231,7 +236,7 @@ fn usage_errors_exit_with_code_2_and_a_hint() {
     assert!(stderr(&["sweep", "small.toml", "--for", "10"]).contains("for example \"10s\""));
     assert!(stderr(&["replay", "small.toml"]).contains(": this is a scenario, not a replay\n"));
     assert!(
-        stderr(&["run", "small.toml", "--trace", "no/such/folder"]).contains("no/such/folder: No such file")
+        stderr(&["run", "small.toml", "--trace", "no/such/folder"]).contains(&dir.error_of("no/such/folder"))
     );
     dir.run(&["--help"]).exits(0);
 }
@@ -435,7 +440,8 @@ fn creating_a_scenario_never_overwrites_an_existing_file() {
     assert_eq!(ran.field("cluster"), "3 nodes of raft on lsm, 4 clients");
 
     let refused = dir.run(&["new", "mine.toml", "--from", "raft/swarm"]).exits(2);
-    assert!(refused.err.starts_with("error: mine.toml: File exists"), "{}", refused.err);
+    let cause = fs::File::create_new(dir.0.join("mine.toml")).expect_err("the file should exist");
+    assert!(refused.err.starts_with(&format!("error: mine.toml: {cause}")), "{}", refused.err);
     assert_eq!(dir.read("mine.toml"), template);
     dir.run(&["new", "swarm.toml", "--from", "raft/swarm"]).exits(0);
     assert!(dir.read("swarm.toml").contains("name = \"raft-swarm\""));

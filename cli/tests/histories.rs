@@ -105,9 +105,9 @@ fn invalid_history_reports_location_and_hint() {
   |
 7 | {\"client\":2,\"type\":\"ok\",\"value\":8}
   | ^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^^
-error: missing.log: No such file or directory (os error 2)
 ";
-    assert_eq!(err, expected);
+    let cause = std::fs::File::open("missing.log").expect_err("the file should be missing");
+    assert_eq!(err, format!("{expected}error: missing.log: {cause}\n"));
     assert!(
         out.contains("1 violation, 0 unknown, 2 unreadable"),
         "the readable history should still be checked: {out}"

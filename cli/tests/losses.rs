@@ -36,7 +36,8 @@ fn replay_is_printed_to_stdout_when_its_file_cannot_be_saved() {
         .expect("creating a folder at the replay's path should succeed");
     let ran = dir.run(&FAILING).exits(1);
     assert_eq!(ran.field("  finding"), "liveness: 1 seed");
-    assert!(ran.err.contains("its replay could not be saved: runs/small-5-"), "{}", ran.err);
+    let warning = format!("its replay could not be saved: runs{}small-5-", std::path::MAIN_SEPARATOR);
+    assert!(ran.err.contains(&warning), "{}", ran.err);
     assert!(ran.field("    not saved:").starts_with(&file), "{}", ran.out);
     let replay =
         ran.out.lines().find(|line| line.starts_with('{')).expect("stdout should contain the unsaved replay");

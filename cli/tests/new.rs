@@ -18,13 +18,10 @@ fn crate_name_replaces_the_template_name() {
         assert!(output.starts_with(&format!("wrote {name}; run its test with\n  cd {name} && cargo test\n")));
         let manifest = dir.read(&format!("{name}/Cargo.toml"));
         assert!(manifest.contains(&format!("name = \"{name}\"")), "{manifest}");
-        let (_, path) =
-            manifest.split_once("seedbed = { path = \"").expect("the manifest should depend on the checkout");
-        assert!(
-            Path::new(path.split('"').next().expect("the dependency should have a path"))
-                .join("src/trial.rs")
-                .is_file()
-        );
+        let parsed: toml::Value = toml::from_str(&manifest).expect("the manifest should be TOML");
+        let path = parsed["dependencies"]["seedbed"]["path"].as_str();
+        let path = path.expect("the manifest should depend on the checkout");
+        assert!(Path::new(path).join("src/trial.rs").is_file(), "{path}");
         assert!(manifest.contains("required-features = [\"cli\"]"), "{manifest}");
         assert_eq!(manifest.contains("features = [\"built-in\"]"), kind == "--protocol", "{manifest}");
         assert_eq!(manifest.contains("\nserde = "), kind == "--protocol", "{manifest}");

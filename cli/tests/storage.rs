@@ -6,7 +6,7 @@ use std::pin::pin;
 use std::process::Command;
 use std::task::{Context, Poll, Waker};
 
-use contract::{Batch, Durability, Engine};
+use contract::{Batch, Durability, Engine, Holder};
 use testbed::storage::{
     BTree, BTreeOptions, Journal, JournalOptions, LogStore, LogStoreOptions, Lsm, LsmOptions, Mode, StdFs,
 };
@@ -190,7 +190,9 @@ fn storage_commands_detect_corruption_in_a_log_structured_store() {
 fn inspecting_a_locked_store_reports_the_process_that_holds_it() {
     let folder = folder("open");
     let path = folder.display().to_string();
-    let here = format!("open in process {}", std::process::id());
+    // Windows lets nobody read a locked file, which names the holder.
+    let holder = if cfg!(windows) { Holder::Unknown } else { Holder::Process(std::process::id()) };
+    let here = format!("open in {holder}");
     ready(async {
         let options = LsmOptions::default();
         let store = Lsm::open(&StdFs::new(&folder), "store", &options).await.expect("the store should open");

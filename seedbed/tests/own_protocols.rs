@@ -106,8 +106,8 @@ fn failure_of_template(trial: Trial) -> String {
 fn replay_of_a_trial_keeps_its_planted_bug() {
     let trial = Trial::new("own_protocols::planted").bug("leader-commits-alone").shrink_for(Duration::ZERO);
     let message = failure_of_template(trial);
-    let (_, command) = message.split_once("SEEDBED_REPLAY=").unwrap_or_else(|| panic!("{message}"));
-    let (file, _) = command.split_once(" cargo test").expect("the command should run the test");
+    let (file, command) = crate::programs::replay_advice(&message);
+    assert!(command.starts_with("cargo test"), "{command}");
     let replay = SavedRun::load(file.as_ref()).expect("the saved replay should load");
     assert_eq!(replay.spec.bugs.0.map(Bug::name), Some("leader-commits-alone"));
 }

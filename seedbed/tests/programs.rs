@@ -105,6 +105,18 @@ fn run_ignored(test: &str, variable: Option<(&str, &str)>) -> (bool, String) {
     (status.success(), String::from_utf8(stdout).expect("the test output should be UTF-8"))
 }
 
+/// The replay and the Cargo command that a failure's message gives, in the syntax of this platform's shell.
+pub(crate) fn replay_advice(message: &str) -> (&str, &str) {
+    let [start, separator, end] = if cfg!(windows) {
+        ["$env:SEEDBED_REPLAY='", "'; ", "; $env:SEEDBED_REPLAY=$null"]
+    } else {
+        ["SEEDBED_REPLAY=", " ", ""]
+    };
+    let advice = message.lines().find_map(|line| line.strip_prefix("run it again: "));
+    let words = advice.and_then(|line| line.strip_prefix(start)?.strip_suffix(end)?.split_once(separator));
+    words.unwrap_or_else(|| panic!("the message should give a replay command: {message}"))
+}
+
 #[test]
 fn failure_message_explains_the_failure_and_how_to_view_and_replay_it() {
     let (passed, text) = run_ignored("programs::unsynced_value_is_lost", None);
@@ -116,9 +128,7 @@ fn failure_message_explains_the_failure_and_how_to_view_and_replay_it() {
         .find_map(|line| line.strip_prefix("see it: "))
         .expect("the output should name a report page");
     assert!(std::fs::read_to_string(page).is_ok_and(|page| page.contains("data-head")));
-    let again = text.lines().find_map(|line| line.strip_prefix("run it again: SEEDBED_REPLAY="));
-    let (file, command) =
-        again.and_then(|line| line.split_once(' ')).expect("the output should give a replay command");
+    let (file, command) = replay_advice(&text);
     assert_eq!(command, "cargo test -p seedbed programs::unsynced_value_is_lost");
     let (passed, text) = run_ignored("programs::unsynced_value_is_lost", Some(("SEEDBED_REPLAY", file)));
     assert!(!passed && text.contains("the replay fails"), "{text}");

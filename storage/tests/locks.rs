@@ -172,20 +172,19 @@ fn store_stays_locked_until_its_process_dies() {
         let folder = TempFolder::new();
         let path = folder.path();
         let other = LockHolderProcess::open(path, store);
-        let number = other.0.id();
+        // Windows lets nobody read a locked file, which names the holder.
+        let holder =
+            if cfg!(windows) { "another process".to_owned() } else { format!("process {}", other.0.id()) };
         let refused = with_store(path, store, None, || ())
             .expect_err("a store that another process has open should be refused");
         assert!(refused.is_locked(), "expected a lock error, got: {refused}");
         let store_path = path.join("store");
         let expected = format!(
-            "{}: the store in this folder is open in process {number}; close it there first",
+            "{}: the store in this folder is open in {holder}; close it there first",
             store_path.display()
         );
         assert_eq!(refused.to_string(), expected);
-        assert_eq!(
-            verify::holder(&store_path).map(|holder| holder.to_string()),
-            Some(format!("process {number}"))
-        );
+        assert_eq!(verify::holder(&store_path).map(|holder| holder.to_string()), Some(holder));
         other.kill();
         assert_eq!(verify::holder(&store_path), None, "{store}: a killed process must not hold the lock");
         with_store(path, store, None, || ())

@@ -114,5 +114,6 @@ fn invalid_replay_error_states_the_reason() {
     );
     fs::remove_file(&path).expect("removing the replay should succeed");
     let missing = Replay::load(&path).expect_err("loading a missing file should fail").to_string();
-    assert!(missing.contains("replay.json: No such file"), "{missing}");
+    let cause = fs::File::open(&path).expect_err("the replay should be gone");
+    assert!(missing.contains(&format!("replay.json: {cause}")), "{missing}");
 }

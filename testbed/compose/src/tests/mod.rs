@@ -10,6 +10,7 @@ mod syntax;
 mod variables;
 
 use std::fs;
+use std::path::MAIN_SEPARATOR;
 
 use crate::{MountSource, Problem, Project, Service, read};
 
@@ -53,9 +54,9 @@ fn service(lines: &str) -> Service {
     project(&file(lines)).services.remove(0)
 }
 
-fn host_paths(service: &Service) -> Vec<&str> {
+fn host_paths(service: &Service) -> Vec<String> {
     let paths = service.mounts.iter().filter_map(|mount| match &mount.value.source {
-        MountSource::Host(path) => path.to_str(),
+        MountSource::Host(path) => Some(path.to_str()?.replace(MAIN_SEPARATOR, "/")),
         _ => None,
     });
     paths.collect()
