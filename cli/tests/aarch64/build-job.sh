@@ -6,7 +6,6 @@ busybox=$(realpath "$1/root/usr/bin/busybox")
 cd "$2"
 cp "$tests"/{aarch64/programs.sh,aarch64/*.toml,store.py,bundles/probe.bundle} .
 cp "$tests/races/scenario.toml" race.toml
-sed --quiet '/^.*toml file=redis.toml/,/^$/ { /^[^`]/p }' "$tests/../../README.md" >redis.toml
 aarch64-linux-gnu-gcc -O2 -g -pthread "$tests/races/unlocked.c" -o unlocked
 # Its atomic operations become exclusive sequences.
 aarch64-linux-gnu-gcc -O2 -g -pthread -mno-outline-atomics "$tests/races/busy.c" -o busy
