@@ -153,7 +153,7 @@ enum Chore {
         #[arg(value_enum, default_value_t)]
         trial: fleet::ClusterTest,
     },
-    /// Make the picture of a report page that the manual shows.
+    /// Make the pictures of reports that the manual shows.
     Picture,
     /// Record the replays again after their digests have changed.
     Replays,
@@ -251,7 +251,7 @@ fn main() -> ExitCode {
         Chore::Manual(options) => exit_code("manual", manual::run(root, &options)),
         #[cfg(target_os = "linux")]
         Chore::Fleet { trial } => exit_code("fleet", fleet::run(root, trial).map(|()| true)),
-        Chore::Picture => exit_code("picture", pages::picture(root)),
+        Chore::Picture => exit_code("picture", manual::pictures::run(root)),
         Chore::Dist => exit_code("dist", dist::run(root)),
         Chore::Licences { target } => exit_code("licences", dist::print_licences(root, &target)),
         Chore::Replays => exit_code("replays", bugs::renew(root)),

@@ -1,47 +1,13 @@
-//! Report pages: the picture of the manual, and what recording costs.
+//! What recording a run for its report costs.
 
-use std::env;
 use std::io;
 use std::path::Path;
-use std::process::Command;
 
 use cpu_time::ProcessTime;
 use testbed::scenario::Scenario;
 use testbed::show;
 use testbed::timeline::Keep;
 use testbed::{RunContext, Seed};
-
-use crate::process::output;
-use crate::release::build;
-
-/// Makes `docs/report.png` with the browser that `CHROMIUM` names, or with `chromium`.
-pub(crate) fn picture(root: &Path) -> io::Result<bool> {
-    let (root, program) = (root.canonicalize()?, build(root)?);
-    let (page, picture) = (root.join("target/picture.html"), root.join("docs/report.png"));
-    let replayed = Command::new(program)
-        .current_dir(&root)
-        .args(["replay", "replays/read-without-quorum.json", "--report"])
-        .arg(&page)
-        .status()?;
-    if replayed.code() != Some(1) {
-        return Err(io::Error::other(format!("the replay was to show its violation: {replayed}")));
-    }
-    let mut browser = Command::new(env::var_os("CHROMIUM").unwrap_or_else(|| "chromium".into()));
-    browser.args([
-        "--headless",
-        "--disable-gpu",
-        "--disable-background-networking",
-        "--disable-component-update",
-        "--hide-scrollbars",
-    ]);
-    browser.args(["--window-size=1400,1070", "--log-level=3", "--virtual-time-budget=5000"]);
-    // Chromium refuses to run as root with its sandbox enabled.
-    browser
-        .args(output(Command::new("id").arg("-u")).is_ok_and(|user| user == "0").then_some("--no-sandbox"));
-    output(browser.arg(format!("--screenshot={}", picture.display())).arg(page))?;
-    println!("{}", picture.display());
-    Ok(true)
-}
 
 /// Prints the processor time of runs without and with a timeline, which take turns, and of making their pages.
 pub(crate) fn bench(root: &Path, runs: usize) -> io::Result<()> {

@@ -11,6 +11,7 @@
 
 mod lessons;
 mod links;
+pub(crate) mod pictures;
 mod session;
 mod tables;
 

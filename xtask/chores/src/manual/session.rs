@@ -29,6 +29,10 @@ impl ShellSession {
         Ok(Self { folder: home.path().to_owned(), _home: home, path, target })
     }
 
+    pub(super) fn folder(&self) -> &Path {
+        &self.folder
+    }
+
     pub(super) fn save(&self, name: &str, text: &str) -> io::Result<()> {
         fs::write(self.folder.join(name), text)
     }
