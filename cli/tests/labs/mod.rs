@@ -94,7 +94,7 @@ fn store_in_memory_fails_the_second_stage_with_a_hint_and_a_small_run() {
         .replace(r#"return todo("stage memory: change the map")"#, write);
     dir.write("wal/store.go", solution);
     let graded = grade(&dir, "wal", "wal --only memory --only log/restart --junit marks.xml").exits(1);
-    assert!(graded.err.starts_with("pass  memory/operations\nfail  log/restart\n"), "{}", graded.err);
+    assert!(graded.err.starts_with("pass  memory/operations\nfail  log/restart\n  seed "), "{}", graded.err);
     assert!(graded.err.contains("  hint    Write each change to the file"), "{}", graded.err);
     let failure = &graded.json()["tests"][1]["failure"];
     let file = |key: &str| format!("wal/{}", failure[key].as_str().expect("a failure names its files"));

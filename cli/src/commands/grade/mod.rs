@@ -83,7 +83,7 @@ pub(crate) fn run(args: &GradeArgs, term: &Terminal) -> Result<Exit, Problem> {
             return Ok(Exit::Interrupted);
         }
         let result = TestResult { test, outcome };
-        output::print_line(&result, args.json, term);
+        output::print_result(&result, args.json, term);
         results.push(result);
     }
     output::finish(args, &results, term)

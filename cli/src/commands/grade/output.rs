@@ -101,7 +101,8 @@ fn short_evidence(violation: &Violation) -> Vec<String> {
     [evidence, traces].concat()
 }
 
-pub(super) fn print_line(TestResult { test, outcome }: &TestResult, is_json: bool, term: &Terminal) {
+/// A failure is explained at once, because the other tests may take minutes.
+pub(super) fn print_result(TestResult { test, outcome }: &TestResult, is_json: bool, term: &Terminal) {
     let (style, reason) = match outcome {
         TestOutcome::Passed => (Style::Green, String::new()),
         TestOutcome::Failed(_) => (Style::Red, String::new()),
@@ -109,19 +110,14 @@ pub(super) fn print_line(TestResult { test, outcome }: &TestResult, is_json: boo
     };
     let out = Terminal::people(is_json);
     term.write(out, &format!("{}  {}{reason}\n", term.paint(out, style, outcome.word()), test.title()));
+    if let TestOutcome::Failed(failure) = outcome {
+        term.write(out, &failure.text(test));
+    }
 }
 
-/// Writes the failures, the marks and the files.
+/// Writes the marks and the files.
 pub(super) fn finish(args: &GradeArgs, results: &[TestResult], term: &Terminal) -> Result<Exit, Problem> {
     let out = Terminal::people(args.json);
-    for TestResult { test, outcome } in results {
-        if let TestOutcome::Failed(failure) = outcome {
-            term.write(
-                out,
-                &format!("\n{}\n{}", term.paint(out, Style::Bold, test.title()), failure.text(test)),
-            );
-        }
-    }
     let [passed, failed, skipped] = ["pass", "fail", "skip"]
         .map(|word| results.iter().filter(|it| it.outcome.word() == word).count() as u64);
     let rest = if skipped > 0 { format!(", {skipped} skipped") } else { String::new() };
