@@ -105,6 +105,8 @@ type NumberedTrial = (u64, Trial);
 #[derive(Default)]
 struct HuntResults {
     runs: u64,
+    /// Whether a run has followed the one without faults and those of saved failures.
+    has_searched: bool,
     /// The runs of each scenario, by its name.
     runs_of: BTreeMap<String, u64>,
     found: Vec<HuntFinding>,
@@ -404,6 +406,7 @@ impl HuntResults {
         self.runs += 1;
         *self.runs_of.entry(hunt.scenario().name()).or_default() += 1;
         self.met_bug |= trial.met_bug;
+        self.has_searched |= hunt.stage() == HuntStage::Search;
         if let Verdict::Inconclusive { what } = &trial.verdict
             && !trial.is_too_short()
         {

@@ -75,14 +75,17 @@ fn test_finds_a_bug_without_a_swarm_and_tries_it_first_in_the_next_call() {
 
     let second = dir.line("test s.toml --seed 2 --runs 2").exits(1);
     has(&second.err, &["trying the saved failures"]);
-    has(&second.out, &["in run 2, continuing"]);
+    has(&second.out, &["in run 2, continuing", "no run was left to search"]);
+    assert!(!first.out.contains("no run was left"), "{}", first.out);
     assert!(!second.out.contains("no fault struck"), "{}", second.out);
 
     // Those runs take longer than this search.
     has(&dir.line("test s.toml --seed 2 --for 1ms").exits(1).err, &["searching for"]);
 
     write(&dir, &counter_keys("once"));
-    has(&dir.line("test s.toml --seed 2 --runs 14").exits(0).out, &["1 gone"]);
+    let fixed = dir.line("test s.toml --seed 2 --runs 14").exits(0);
+    has(&fixed.out, &["1 gone", "nor 40 nearby runs"]);
+    assert!(!fixed.out.contains("no run was left"), "{}", fixed.out);
     assert!(!dir.read("runs/junit.xml").contains("<failure"));
 }
 
@@ -108,6 +111,9 @@ fn test_stops_if_the_run_without_faults_fails() {
     let result = dir.line("test s.toml --json").exits(1);
     assert_eq!(result.json()["runs"], 1);
     has(&result.err, &["nothing was searched"]);
+
+    write(&dir, &format!("test.finally = 'true'\n{IDLE}"));
+    has(&dir.line("test s.toml --seed 0 --runs 8").out, &["1 gone", "nor 4 nearby runs"]);
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! The rounds with which a hunt may begin: a run without faults, and then the runs of earlier failures.
 
 use contract::{Seed, Time};
+use run::RunSpec;
 
 use super::Hunt;
 use super::round::TrialPlan;
@@ -9,6 +10,13 @@ use crate::replay::SavedRun;
 use crate::scenario::ScenarioError;
 
 const HEAD_START_MAX: Time = Time(2_000_000_000);
+/// This seed has the usual length. With a fixed one, a failure without faults is the same in each call.
+const CALM_SEED: Seed = Seed(0);
+
+/// Whether a run is that of [`HuntStage::Calm`], or has been shrunk from it.
+pub(crate) fn is_calm(spec: &RunSpec) -> bool {
+    spec.seed == CALM_SEED && spec.schedule.is_empty()
+}
 
 /// The purpose of a hunt's round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -32,8 +40,7 @@ impl Hunt<'_> {
     /// If the hunt has made a round.
     pub fn open_with(&mut self, failures: &[SavedRun]) -> Result<(), ScenarioError> {
         assert_eq!(self.trials, 0, "an opening must come before all trials");
-        // Seed 0 has the usual length, and a failure without faults is the same in each call.
-        let mut calm = self.scenario.spec(Seed(0), self.bug)?;
+        let mut calm = self.scenario.spec(CALM_SEED, self.bug)?;
         calm.schedule.clear();
         // They may count on the faults.
         calm.expectations.clear();

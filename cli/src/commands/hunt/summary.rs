@@ -133,6 +133,10 @@ pub(super) fn show(
             &format!("nothing was searched, because the run without faults does not pass: {why}"),
         ));
     } else if let Some(test) = test {
+        if end == End::Done && !results.has_searched {
+            let warning = "no run was left to search for new failures; raise --runs";
+            lines.push(wrapped("  warning: ", warning));
+        }
         lines
             .push(term.folder(out).command("repeat: ", &test.repetition(results.runs)).trim_end().to_owned());
     } else if matches!(end, End::Time | End::Interrupted) {
