@@ -110,14 +110,20 @@ fn notes(document: &Value) -> String {
 fn each_listed_fault_has_its_own_outage_and_shows_over_time() {
     let dir = TestDir::new("compare-faults");
     dir.write("failover.toml", FAILOVER);
-    let compared =
-        dir.line("compare failover.toml --vary cluster.protocol=raft,zab --seeds 0..8 --json").exits(0);
+    let line = "compare failover.toml --vary cluster.protocol=raft,zab --seeds 0..8 --json --csv runs.csv";
+    let compared = dir.line(line).exits(0);
     assert!(compared.err.contains("recovery from death"), "{}", compared.err);
     let raft = &compared.json()["cells"][0];
     let cost = |fault: usize, name: &str| raft["faults"][fault][name]["mean"].as_f64().expect("a mean");
     assert_eq!((cost(0, "outage_ms"), cost(0, "recovery_ms")), (0.0, 0.0));
     let (outage, recovery) = (cost(1, "outage_ms"), cost(1, "recovery_ms"));
     assert!(250.0 < outage && outage < recovery && recovery < 2000.0, "{outage} and {recovery}");
+    let table = dir.read("runs.csv");
+    let rows = Vec::from_iter(table.lines().map(|line| Vec::from_iter(line.split(','))));
+    let column = rows[0].iter().position(|name| *name == "warm_outage_after_death").expect("a column");
+    let outages = Vec::from_iter(rows[1..=8].iter().map(|row| row[column].parse::<f64>().expect("a number")));
+    assert!((outages.iter().sum::<f64>() / 8.0 - outage).abs() < 1e-6, "{outages:?} and {outage}");
+    assert_ne!(outages[0], outages[1], "each run should have its own outage");
     assert_eq!(raft["over_time"]["faults"], json!([[2.0, "harmless"], [5.0, "death"]]));
     let intervals = raft["over_time"]["intervals"].as_array().expect("the intervals should be a list");
     let idle =
@@ -130,16 +136,22 @@ fn remaining_differences_stand_beside_the_metrics_that_they_affect() {
     let dir = TestDir::new("compare-notes");
     dir.write("failover.toml", FAILOVER);
     let notes_of = |metric: &str, more: &str| {
-        let line =
-            format!("compare failover.toml --seeds 0..2 --json --set compare.metrics=['{metric}'] {more}");
-        notes(&dir.line(&line).exits(0).json())
+        let metrics = format!("compare.metrics=['{metric}']");
+        let words = ["compare", "failover.toml", "--seeds", "0..2", "--json", "--set", &metrics];
+        notes(&dir.run(&[&words[..], &Vec::from_iter(more.split(' '))].concat()).exits(0).json())
     };
     let protocols = "--vary cluster.protocol=raft,zab,vr";
     let speed = notes_of("throughput", &format!("{protocols} --set net.loss=0.01"));
     assert!(speed.contains("log of vr is in memory") && speed.contains("streams of zab resend"), "{speed}");
     let elections = notes_of("elections", protocols);
     assert!(elections.contains("but after 300ms in zab") && elections.contains("init-limit"), "{elections}");
-    assert!(!elections.contains("in memory"), "{elections}");
+    assert!(!elections.contains("in memory") && !elections.contains("first variant"), "{elections}");
+    let matrix = notes_of("elections", &format!("{protocols} --vary cluster.suspect-after=300ms,400ms"));
+    assert!(matrix.contains("first variant, followers suspect"), "{matrix}");
+    for (retry, is_told) in [("200ms", false), ("2s", true)] {
+        let outage = notes_of("longest outage", &format!("{protocols} --set workload.retry-after={retry}"));
+        assert_eq!(outage.contains("may outlast an election"), is_told, "{outage}");
+    }
     assert_eq!(notes_of("throughput", "--vary cluster.protocol=raft,multi-paxos"), "");
     let engines = notes_of("throughput", "--vary engine.compression=none,lz4");
     assert!(engines.contains("any read reached a disk") && engines.contains("mostly padding"), "{engines}");
@@ -161,6 +173,7 @@ fn regions_get_a_warm_up_for_their_election_and_show_their_leaders() {
         "{}",
         fair.err
     );
+    assert!(fair.err.contains("each variant has cluster.first-leader=random"), "{}", fair.err);
     assert_eq!(notes(&fair.json()), "");
     let careless = "--set cluster.suspect-after=130ms --set workload.retry-after=100ms --set cluster.first-leader=any \
                     --set budget.warm-up=1ms";

@@ -50,6 +50,7 @@ const CAUSES: &[Cause] = &[
     (&[TRAFFIC], uncounted_packets),
     (&[SPEED, TAIL, OUTAGE], retransmission),
     (&[TAIL, OUTAGE], lost_requests),
+    (&[TAIL, OUTAGE], late_retries),
     (&[TAIL, OUTAGE, RECOVERY], spread_of_timeouts),
     (&[OUTAGE, RECOVERY], further_timers),
     (ANY, early_suspicion),
@@ -196,6 +197,20 @@ fn lost_requests(ranked: &Ranked<'_>) -> Option<String> {
     ranked.runs().any(|run| run.has_lost_messages).then_some(text)
 }
 
+/// A client that waits for a dead leader may outlast the election.
+fn late_retries(ranked: &Ranked<'_>) -> Option<String> {
+    let late_retry = |variant: &usize| {
+        let spec = &ranked.specs[*variant];
+        let retry = shortest_retry(spec)?;
+        let has_elections = ranked.variants.mean("elections", *variant) > 0.0;
+        (has_elections && retry >= *suspicion(spec)?.end()).then_some(retry)
+    };
+    let retry = format_duration(ranked.indices.iter().find_map(late_retry)?);
+    Some(format!(
+        "clients leave a silent leader only after {retry} (`retry-after`), which may outlast an election."
+    ))
+}
+
 fn spread_of_timeouts(ranked: &Ranked<'_>) -> Option<String> {
     let has_elections = |name: &str| {
         let mut of_protocol = ranked.indices.iter().filter(|it| ranked.specs[**it].system.name == name);
@@ -208,8 +223,11 @@ fn spread_of_timeouts(ranked: &Ranked<'_>) -> Option<String> {
     };
     let times = grouped(ranked.protocols().into_iter().filter_map(time));
     let each = Vec::from_iter(times.iter().map(|(time, names)| format!("after {time} in {}", listed(names))));
+    let timings = grouped(ranked.specs().map(|spec| ((&spec.system.name, suspicion_text(spec)), ())));
+    let scope =
+        if timings.len() > ranked.protocols().len() { "in each protocol's first variant, " } else { "" };
     (ranked.compare_failovers() && each.len() > 1)
-        .then(|| format!("followers suspect their leader {}.", each.join(", but ")))
+        .then(|| format!("{scope}followers suspect their leader {}.", each.join(", but ")))
 }
 
 fn further_timers(ranked: &Ranked<'_>) -> Option<String> {

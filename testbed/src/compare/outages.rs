@@ -26,6 +26,25 @@ fn millis(duration: Duration) -> f64 {
     duration.as_secs_f64() * 1e3
 }
 
+fn fault_costs(runs: &[RunFacts]) -> Vec<FaultCost> {
+    let cost = |fault: &String| {
+        // Strikes of one run are not independent, so each run gives one value.
+        let estimate = |of: fn(&RunFacts, &Strike) -> Duration| {
+            Estimate::of(runs.iter().map(|run| {
+                let strikes = run.strikes.iter().filter(|strike| strike.fault == *fault);
+                Estimate::of(strikes.map(|strike| millis(of(run, strike)))).mean
+            }))
+        };
+        FaultCost {
+            fault: fault.clone(),
+            outage_ms: estimate(RunFacts::outage_after),
+            recovery_ms: estimate(RunFacts::recovery_from),
+        }
+    };
+    let strikes = runs.iter().flat_map(|run| &run.strikes);
+    grouped(strikes.map(|strike| (&strike.fault, ()))).into_iter().map(|(fault, _)| cost(fault)).collect()
+}
+
 impl Variants {
     /// Adds the facts of each run, and measures the outages of all variants with one threshold for each seed. With its own
     /// higher threshold, a slower variant would have fewer outages.
@@ -56,23 +75,12 @@ impl Variants {
 
     /// The cost of each listed fault that struck after the warm-up, in the order of their first strikes.
     pub fn fault_costs(&self, variant: usize) -> Vec<FaultCost> {
-        let runs = &self.facts[variant];
-        let cost = |fault: &String| {
-            // Strikes of one run are not independent, so each run gives one value.
-            let estimate = |of: fn(&RunFacts, &Strike) -> Duration| {
-                Estimate::of(runs.iter().map(|run| {
-                    let strikes = run.strikes.iter().filter(|strike| strike.fault == *fault);
-                    Estimate::of(strikes.map(|strike| millis(of(run, strike)))).mean
-                }))
-            };
-            FaultCost {
-                fault: fault.clone(),
-                outage_ms: estimate(RunFacts::outage_after),
-                recovery_ms: estimate(RunFacts::recovery_from),
-            }
-        };
-        let strikes = runs.iter().flat_map(|run| &run.strikes);
-        grouped(strikes.map(|strike| (&strike.fault, ()))).into_iter().map(|(fault, _)| cost(fault)).collect()
+        fault_costs(&self.facts[variant])
+    }
+
+    /// Like [`Self::fault_costs`], in the variant's run of this index alone.
+    pub fn fault_costs_of_run(&self, variant: usize, run: usize) -> Vec<FaultCost> {
+        fault_costs(&self.facts[variant][run..=run])
     }
 
     /// The percentage of a variant's runs that have no outage at a time of the load. NaN if none is measured then.

@@ -1,5 +1,6 @@
 //! A comparison as JSON and as CSV. The released figures cover whole runs. The metrics leave out the warm-up.
 
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
@@ -53,12 +54,20 @@ pub(super) fn write_csv(path: &Path, comparison: &Comparison<'_>) -> Result<Opti
         return Ok(None);
     }
     let units = path.with_extension("units.csv");
-    write_units(&units).map_err(|error| Problem::Write(units.clone(), error.into()))?;
+    write_units(&units, comparison).map_err(|error| Problem::Write(units.clone(), error.into()))?;
     Ok(Some(units))
 }
 
+/// The listed faults that struck in any run.
+fn faults(Comparison { variants, .. }: &Comparison<'_>) -> BTreeSet<String> {
+    (0..variants.names.len())
+        .flat_map(|variant| variants.fault_costs(variant))
+        .map(|cost| cost.fault)
+        .collect()
+}
+
 /// The name of each column, its unit, and the part of a run that it covers. The metrics follow the released columns.
-fn columns() -> Vec<[String; 3]> {
+fn columns(comparison: &Comparison<'_>) -> Vec<[String; 3]> {
     let label = |name: &str| [name.to_owned(), String::new(), String::new()];
     let number = |name: &str, unit: &str, part: &str| {
         let unit = match unit {
@@ -74,28 +83,44 @@ fn columns() -> Vec<[String; 3]> {
     columns.push(label("wrong"));
     columns
         .extend(METRICS.iter().map(|it| number(&format!("warm {}", it.name), it.unit, "after the warm-up")));
+    for fault in faults(comparison) {
+        let name = |cost| format!("warm {cost} {}", sanitize(&fault));
+        columns.extend(
+            ["outage after", "recovery from"].map(|cost| number(&name(cost), "ms", "after the warm-up")),
+        );
+    }
     columns
 }
 
-fn write_units(path: &Path) -> csv::Result<()> {
+fn write_units(path: &Path, comparison: &Comparison<'_>) -> csv::Result<()> {
     let mut file = csv::Writer::from_path(path)?;
     file.write_record(["column", "unit", "covers"])?;
-    for column in columns() {
+    for column in columns(comparison) {
         file.write_record(column)?;
     }
     Ok(file.flush()?)
 }
 
 /// One line per cell and seed.
-fn write_runs(path: &Path, Comparison { variants, whole_runs, .. }: &Comparison<'_>) -> csv::Result<()> {
+fn write_runs(path: &Path, comparison: &Comparison<'_>) -> csv::Result<()> {
+    let Comparison { variants, whole_runs, .. } = comparison;
+    let faults = faults(comparison);
     let mut file = csv::Writer::from_path(path)?;
-    file.write_record(columns().into_iter().map(|[name, ..]| name))?;
-    for ((name, measured), whole) in variants.names.iter().zip(&variants.outcomes).zip(whole_runs) {
-        for (measured, whole) in measured.iter().zip(whole) {
+    file.write_record(columns(comparison).into_iter().map(|[name, ..]| name))?;
+    for (variant, name) in variants.names.iter().enumerate() {
+        for (run, (measured, whole)) in
+            variants.outcomes[variant].iter().zip(&whole_runs[variant]).enumerate()
+        {
             let mut record = vec![escape_formula(name), whole.seed.to_string()];
             record.extend(whole.figures.iter().map(f64::to_string));
             record.push(escape_formula(measured.wrong.as_deref().unwrap_or_default()));
             record.extend(measured.figures.iter().map(f64::to_string));
+            let costs = variants.fault_costs_of_run(variant, run);
+            for fault in &faults {
+                let cost = costs.iter().find(|cost| cost.fault == *fault);
+                let millis = cost.map_or([f64::NAN; 2], |cost| [cost.outage_ms.mean, cost.recovery_ms.mean]);
+                record.extend(millis.iter().map(f64::to_string));
+            }
             file.write_record(record)?;
         }
     }

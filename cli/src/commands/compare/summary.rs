@@ -72,6 +72,10 @@ fn warnings(
 
 fn settings(comparison: &Comparison<'_>) -> String {
     let mut text = comparison.memory_note().map_or(String::new(), |note| wrapped("", &note) + "\n");
+    let added = &comparison.experiment.added;
+    if !added.is_empty() {
+        text += &(hanging("", &format!("To be fair, each variant has {}.", added.join(", ")), 2) + "\n");
+    }
     let settings = comparison.differing_settings();
     if !settings.is_empty() {
         text += match comparison.experiment.is_matrix() {

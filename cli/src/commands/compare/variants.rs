@@ -24,6 +24,8 @@ pub(super) struct Experiment {
     pub(super) specs: Vec<RunSpec>,
     /// The overrides of all cells.
     pub(super) set: Vec<String>,
+    /// Those of them that the comparison has added, to be fair.
+    pub(super) added: Vec<String>,
     pub(super) seeds: Seeds,
     /// The metrics that the scenario asks for, by their indices.
     pub(super) chosen: Vec<usize>,
@@ -32,10 +34,12 @@ pub(super) struct Experiment {
 impl Experiment {
     pub(super) fn of(args: &CompareArgs) -> Result<Self, Problem> {
         let given = Self::with_overrides(args, args.changes.overrides())?;
-        match fair_settings(&given.cells, &given.specs) {
-            settings if settings.is_empty() => Ok(given),
-            settings => Self::with_overrides(args, [given.set, settings].concat()),
+        let added = fair_settings(&given.cells, &given.specs);
+        if added.is_empty() {
+            return Ok(given);
         }
+        let fair = Self::with_overrides(args, [given.set, added.clone()].concat())?;
+        Ok(Self { added, ..fair })
     }
 
     fn with_overrides(args: &CompareArgs, set: Vec<String>) -> Result<Self, Problem> {
@@ -45,7 +49,7 @@ impl Experiment {
         let specs = cells.iter().map(|cell| cell.scenario.spec(seeds.get(0), args.changes.bug));
         let specs = specs.collect::<Result<_, _>>()?;
         let chosen = plan.metrics.into_iter().filter_map(Metric::index).collect();
-        Ok(Self { axes, cells, specs, set, seeds, chosen })
+        Ok(Self { axes, cells, specs, set, added: Vec::new(), seeds, chosen })
     }
 
     pub(super) fn varies_engine(&self) -> bool {
