@@ -402,7 +402,7 @@ section! {
         "value-size" value_size: WithSpan<RandomizableField<ByteSize>> = "8B",
         /// Number of operations per list transaction. A range is drawn again for each transaction.
         "actions" actions: WithSpan<RandomizableField<u32>> = "{ min = 1, max = 4 }",
-        /// Share of read-only operations or transactions. Applies only to transactions and to Maelstrom's workloads.
+        /// Share of reads among operations, transactions or their steps. Applies only to transactions and to Maelstrom's workloads.
         "reads" reads: RandomizableField<Proportion> = "0.5",
     }
 
