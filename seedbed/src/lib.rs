@@ -32,6 +32,7 @@
 //! | `stateright` | yes | `checker::FromSequential`, for models that were written for stateright |
 //! | `storage` | yes | `storage`, the engines as a library |
 //! | `cli` | no | `cli`, all commands; enables all of the above except `storage` |
+//! | `images` | no | scenarios with container images, and Compose files; enables `commands` |
 //! | `tokio` | no | `Testbed::on_tokio`, and tokio's I/O traits |
 //! | `hyper` | no | `net::Connector`, for the clients of hyper and tonic; enables `tokio` |
 //! | `tonic` | no | tonic's servers accept simulated connections; enables `hyper` |

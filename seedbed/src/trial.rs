@@ -171,6 +171,9 @@ impl Trial {
 
     /// Runs the test. `setup` registers the programs, and is called again for each seed.
     ///
+    /// Every fiftieth seed and every failing seed runs twice. If the two runs differ, the test fails and names the
+    /// first event that differs.
+    ///
     /// # Panics
     /// If a seed fails; the message gives the reason and the command to rerun it. Also if the settings are invalid, a
     /// run had bad input, no client got an answer, or a required situation was not reached.

@@ -3,6 +3,9 @@
 //! The failing run is branched at many moments, each time into several futures. The share of futures that fail
 //! is the chance of failure at that moment. Two thirds of the moments are evenly spaced. The others narrow down
 //! the steepest rises.
+//!
+//! A future usually stops one simulated second after the time of the original failure. It runs to the end if the failed
+//! check is judged only there. It also does so if the run goes on after its load, as with services or a test.
 
 use std::time::Duration;
 

@@ -1,4 +1,6 @@
 //! `seedbed sql`: a shell for a database in a folder or on a cluster.
+//!
+//! A script stops at its first error, unless `--keep-going` is given. In both cases, the exit code is then 2.
 
 mod backend;
 mod backslash;

@@ -1,4 +1,7 @@
 //! The text of a plan, for `EXPLAIN`. `r3` is a register.
+//!
+//! The word `where` marks the comparisons that the store applies itself. In the bytecode below the plan, `s0` is a
+//! cursor or other storage for rows, and `-> 6` is a jump to instruction 6.
 
 use std::fmt::{self, Display};
 use std::ops::Bound;

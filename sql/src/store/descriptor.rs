@@ -1,4 +1,6 @@
 //! The descriptors of tables, indexes and views. They are stored, so a change to them needs a new format (`format.rs`).
+//!
+//! A view's query and a column's default are stored as SQL text. The meaning of that text depends on the format.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display};

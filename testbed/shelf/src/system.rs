@@ -39,9 +39,13 @@ pub struct System {
     #[serde(default)]
     pub(crate) tools: Vec<String>,
     /// The drivers in Python. `x-y` is the file `shelf_x_y.py`, and becomes the program `shelf-x-y`.
+    ///
+    /// The file lies in `drivers/python/`. It may import the modules of that folder, and the system's packages from
+    /// PyPI or Debian.
     #[serde(default)]
     pub(crate) python: Vec<String>,
-    /// The folder of the driver in Go. A crate's driver needs no key, and has the crate's name.
+    /// The folder of the driver in Go, below `drivers/go/`. A crate's driver needs no key. It has the crate's name,
+    /// and lies in `drivers/rust/src/bin/`.
     pub(crate) go: Option<String>,
 }
 
@@ -60,6 +64,7 @@ pub struct Package {
     #[serde(default)]
     pub(crate) with: Vec<String>,
     /// The programs that scenarios run. Each is a name, or a path within the package.
+    /// A name must be in the package's `bin`, `sbin`, `usr/bin` or `usr/sbin`, or in its top folder.
     #[serde(default)]
     pub(crate) programs: Vec<String>,
 }

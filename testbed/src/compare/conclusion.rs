@@ -136,6 +136,8 @@ impl Variants {
 
     /// Concludes about one axis of a [matrix](super::Cell::matrix), separately for each combination of the others.
     ///
+    /// That axis is the protocol if it varies, or else the engine. Otherwise it is the first varied axis but `rate`.
+    ///
     /// # Panics
     /// If the variants are not the cells of these axes.
     pub fn conclude_matrix(&self, metrics: &[usize], axes: &[Axis]) -> Conclusion {

@@ -27,6 +27,8 @@ pub struct Variants {
 /// The variants that have a value of one metric, by their indices. The first list is not empty, nor is the last.
 pub(super) struct Ranking {
     /// The one with the best mean, and those whose means are close to it and far from the beaten ones.
+    /// Two means are close if they differ by at most a tenth of the larger one, or by the metric's `floor`.
+    /// Confidence intervals play no part in that.
     pub(super) best: Vec<usize>,
     /// Those with a worse mean, which noise may explain.
     pub(super) unclear: Vec<usize>,

@@ -1,4 +1,6 @@
 //! A trial that returns to a rare state, and goes on from there with another seed and a burst of faults.
+//!
+//! A burst needs a swarm. Without one, a branch draws only the scenario's listed faults again.
 
 use std::time::Duration;
 

@@ -2,6 +2,8 @@
 //!
 //! No kind finds everything. Each keeps a minimum share, and the rest goes to those that reach new states most
 //! cheaply. Linux programs show few states, so their shares are fixed.
+//!
+//! While a usual claim seems to fail, all trials are whole runs. Only those can prove or refute the failure.
 
 use serde::{Deserialize, Serialize};
 
@@ -29,6 +31,7 @@ impl TrialKind {
 /// A weight for each kind, in the order of [`TrialKind::ALL`].
 pub(super) type Shares = [f64; TrialKind::ALL.len()];
 
+/// The least share of the events for whole runs, long branches and short branches. Linux programs have other shares.
 const MINIMUM_SHARES: Shares = [0.35, 0.15, 0.15, 0.0, 0.0, 0.0];
 /// Drawing a trial and starting its cluster take about as long as so many events.
 const START_EVENTS: f64 = 1000.0;

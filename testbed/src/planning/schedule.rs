@@ -379,6 +379,8 @@ pub(crate) fn fail_the_call(action: &mut Action) {
 }
 
 /// Lets a crash or a kill strike all nodes, and a partition cut off a minority. Other faults stay as they are.
+///
+/// `swarm.several` does not affect a fault that fires at a protocol event, or one that waits for a system call.
 fn aim_at_several(action: &mut Action) {
     action.aim = match action.kind {
         Kind::Crash | Kind::Kill => Targets::Nodes(vec![Target::Rest]),

@@ -4,6 +4,9 @@
 //! signature. Seedbed's messages are never matched, because their wording may change.
 //!
 //! Shrinking never turns a new failure into a known one: it discards any smaller run that matches an entry.
+//!
+//! An entry with `node` fits only a failure that blames some of those nodes, and no other. If several entries fit, the
+//! first counts. `sweep --verbose` also lists the entries that fit no run.
 
 use std::collections::BTreeSet;
 

@@ -145,6 +145,7 @@ impl<'a> Grader<'a> {
         Ok(TestFailure { seed, ending: run.ending, scenario: file, saved })
     }
 
+    /// Shrinks a failed run. A run stays whole if it only misses an expectation, such as a limit on elections.
     fn shrunk(&self, test: &LabTest, spec: RunSpec, run: &FailedRun) -> RunSpec {
         // An expectation is about the whole scenario. Without its faults or its load, any solution would fail it.
         let is_shrinkable = run.ending.violation().is_some_and(|it| it.kind != FindingKind::Expectation);

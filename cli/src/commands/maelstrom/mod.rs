@@ -33,6 +33,9 @@ use crate::views::{HtmlReportArgs, VisualizationArgs};
 use crate::{guests, scenarios, show};
 
 /// Maelstrom's exit code for one of ours, from `jepsen.cli`.
+///
+/// A test exits with 255 if a node exits, prints a line that is no message, or does not answer `init` within 10 s.
+/// With `--seeds`, those failures are findings of a sweep, and the code is 1.
 pub(crate) fn exit_code(exit: Exit) -> u8 {
     match exit {
         Exit::Holds | Exit::Violation | Exit::Interrupted => exit as u8,

@@ -33,6 +33,7 @@ pub struct Seen {
     /// Bytes of the largest snapshot that was received.
     pub snapshot_bytes: u64,
     /// The total time without a live leader, up to the latest election.
+    /// A leader that is cut off counts as live until it steps down.
     pub leaderless: Duration,
     /// The longest such period after the first election.
     pub longest_leaderless: Duration,

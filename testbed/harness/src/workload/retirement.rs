@@ -1,5 +1,8 @@
 //! Keys that retire, as in Jepsen. Nothing overwrites a retired key, so its loss stays visible. Its successor starts
 //! empty, so clients keep racing to create keys.
+//!
+//! A failed write counts towards `writes-per-key` too. Workloads of one kind move to a new key together, but only those
+//! whose `writes-per-key` is above 0.
 
 use std::num::NonZeroU32;
 

@@ -24,6 +24,11 @@
 //! | `schema-changes` | `altered`, `twin`, `owners`, `changes` | `schema-change` |
 //! | `hermitage` | `cases` | |
 //!
+//! A workload uses at most 10 000 keys at a time. Keys that retire can make the total of a run higher.
+//!
+//! In a finding, key 42 is the row with `k = 42`. The last digit names the table: 0 is `lists`, 1 `registers`,
+//! 2 `accounts`, 3 `items`, 4 `entries` and 5 `cases`.
+//!
 //! Clients append with `INSERT … ON CONFLICT`. The workload `constraints` runs at `REPEATABLE READ` or stronger. If a
 //! server becomes unavailable, the client tries the next node. The outcome is unknown if `COMMIT` was sent.
 //!

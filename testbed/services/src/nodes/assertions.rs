@@ -1,5 +1,7 @@
 //! Reads the records that Antithesis's SDKs write. The format is their protocol 1.1.0 (`assertions.py` and
 //! `_assertinfo.py` of the Python SDK 0.4.0).
+//!
+//! An invalid record is bad input: the run ends without a verdict, and the exit code is 2. A record has at most 1 MiB.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;

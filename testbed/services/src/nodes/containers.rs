@@ -6,6 +6,8 @@
 //!
 //! File locks, memory mappings and Unix sockets work between the machines of a shared volume. A crash releases a
 //! machine's locks.
+//!
+//! A shared volume stays reachable during a partition.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

@@ -16,6 +16,7 @@ use harness::spec::RunSpec;
 
 /// The limits of the cache. A scenario may draw other options for each seed. The latest entry stays at any size.
 const ENTRIES_MAX: usize = 32;
+/// The memory that the files of all cached set-ups may take together.
 const BYTES_MAX: u64 = 512 << 20;
 
 pub(crate) type Rehearsals = BTreeMap<NodeId, Arc<Rehearsal>>;

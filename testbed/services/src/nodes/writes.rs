@@ -2,6 +2,9 @@
 //!
 //! A loss is no finding in itself, because a replica may lose what a quorum holds. It is evidence for a later finding,
 //! if that involves the lost value, or if the node has failed right after it read the damaged place.
+//!
+//! The search misses a value that the program compresses or encodes. A finding can then name only the writes and the
+//! changes of folders that a power loss undid.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};

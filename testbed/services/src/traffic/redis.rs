@@ -7,6 +7,7 @@ use super::decoder::{Decoded, Side};
 use super::text;
 
 /// The library recurses without a limit. So it gets only single values, and this module walks their lists.
+/// A reply with more than 16 levels of lists is not decoded, and a report shows it as plain text.
 const DEPTH_MAX: usize = 16;
 
 pub(super) fn message(side: Side, bytes: &[u8]) -> Option<Decoded> {

@@ -1,4 +1,7 @@
 //! Loads the images of a scenario, and turns their configurations into keys (`config.md` of the OCI's image-spec).
+//!
+//! An image gives the defaults of `entrypoint`, `command`, `environment`, `user`, `working-folder`, `stop-signal` and
+//! `ready`. It also adds its own volumes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;

@@ -56,6 +56,9 @@ impl ReplayFolder {
 
     /// Records and saves a replay, unless its finding has enough `replays` or the file exists.
     ///
+    /// An interrupted sweep or hunt may leave a file without a `trail`. A later one completes that file if it finds the
+    /// same run.
+    ///
     /// # Errors
     /// If the file cannot be written. The first such replay stays in [`SavedReplays::lost`].
     pub fn keep(

@@ -15,6 +15,7 @@ const SETTINGS: &str = "(?<event>.*)\\n(?<host>\\S*) (?<clock>{.*})\n\n";
 /// For each event, ShiViz counts all the lines before it (`js/model/parser.js`), so its time grows with events × bytes.
 /// Its own largest examples have 5 000 events and 1.2 MB.
 const EVENTS_MAX: usize = 5000;
+/// A file has at most 1 MB. It keeps fewer events if that is necessary to fit.
 const BYTES_MAX: usize = 1_000_000;
 /// In characters. A program's log line can have any length.
 const TEXT_MAX: usize = 600;
@@ -32,6 +33,8 @@ pub struct ShivizWindow {
 }
 
 /// Writes a log with vector clocks for ShiViz. A long timeline is cut to a [window](shiviz_window).
+///
+/// The first two lines configure the viewer, so load the file unedited. The clocks count from the start of the window.
 ///
 /// # Errors
 /// If writing to `out` fails.

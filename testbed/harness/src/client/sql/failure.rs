@@ -1,4 +1,10 @@
 //! The meaning of a server's errors for the workloads.
+//!
+//! - SQLSTATE 40001, 40P01, 23503 or 23505 aborts the transaction.
+//! - So does 42P07, 42704, 42710 or XX000 in a change of the schema, because clients race to create tables and indexes.
+//! - The client tries the next node after a timeout, a broken connection, 25006, 25P03 or 25P04. It also does so after
+//!   the other codes of the classes 08, 40, 53, 55, 57 and 58.
+//! - Any other error is the finding `sql-error`, unless the workload expects it of that statement.
 
 use super::connection::QueryError;
 use crate::report::Violation;

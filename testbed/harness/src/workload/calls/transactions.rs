@@ -54,6 +54,7 @@ impl TransactionWorkload {
         json!([self.write, key, value])
     }
 
+    /// A transaction of `list-append` or `rw-register`. The workload's `reads` is the chance that each step is a read.
     fn any_actions(&self, rng: &mut ChaCha8Rng) -> Vec<Value> {
         let plan = self.context.plan();
         let (least, most) = plan.actions;

@@ -1,4 +1,6 @@
 //! The jobs of the workload `word-count`. Each is a list of new texts.
+//!
+//! A job has eight texts of 200 words each.
 
 use rand::Rng;
 

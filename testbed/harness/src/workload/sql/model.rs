@@ -2,6 +2,9 @@
 //!
 //! A transaction first reads the whole table. Its snapshot and its own writes then decide each further result. The table is
 //! `things (id PRIMARY KEY, u UNIQUE, w, n NOT NULL)`. An index on `w` comes and goes, and may be unique.
+//!
+//! Uniqueness is an exception on an external database. PostgreSQL may reject a duplicate of a row that the snapshot
+//! lacks. If such a row could explain a result, the client aborts the transaction and reports no finding.
 
 use std::collections::BTreeSet;
 use std::fmt::{self, Display, Formatter};

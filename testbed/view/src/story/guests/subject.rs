@@ -100,6 +100,8 @@ impl Subject {
 }
 
 /// The first word of a program's complaint that it has also sent or received.
+///
+/// The word must look like an id. One with a letter comes first, so `12 charges for order-7` gives `order-7`.
 fn named_value(timeline: &Timeline, statement: &Sentence, transfers: &[Transfer<'_>]) -> Option<String> {
     let complaint = statement.quotes().flat_map(words);
     let candidates = complaint.filter(|word| is_distinctive(word) && timeline.names.find(word).is_none());
