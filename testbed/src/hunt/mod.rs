@@ -54,7 +54,6 @@ use self::budget::{TrialBudget, TrialKind};
 use self::corpus::StateCorpus;
 use self::execution::with_aimed_faults;
 pub use self::opening::HuntStage;
-pub(crate) use self::opening::is_calm;
 use self::places::LivePlaces;
 pub(crate) use self::reading::TrialReading;
 use self::round::TrialPlan;

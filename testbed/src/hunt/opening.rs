@@ -1,22 +1,14 @@
 //! The rounds with which a hunt may begin: a run without faults, and then the runs of earlier failures.
 
-use contract::{Seed, Time};
-use run::RunSpec;
+use contract::Time;
 
 use super::Hunt;
 use super::round::TrialPlan;
-use crate::refresh::similar_specs;
+use crate::refresh::{CALM_SEED, similar_specs};
 use crate::replay::SavedRun;
 use crate::scenario::ScenarioError;
 
 const HEAD_START_MAX: Time = Time(2_000_000_000);
-/// This seed has the usual length. With a fixed one, a failure without faults is the same in each call.
-const CALM_SEED: Seed = Seed(0);
-
-/// Whether a run is that of [`HuntStage::Calm`], or has been shrunk from it.
-pub(crate) fn is_calm(spec: &RunSpec) -> bool {
-    spec.seed == CALM_SEED && spec.schedule.is_empty()
-}
 
 /// The purpose of a hunt's round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -23,7 +23,7 @@ use crate::shrink::{Effort, shrink_on};
 
 pub use nearby::Distance;
 pub use outcome::Misses;
-pub(crate) use retry::similar_specs;
+pub(crate) use retry::{CALM_SEED, similar_specs};
 pub use retry::{Retry, retry};
 pub use search::{NearbyFailure, NearbyRuns, search_nearby};
 

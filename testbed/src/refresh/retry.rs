@@ -1,6 +1,6 @@
 //! Tries an earlier finding under a scenario as it is now. A sweep may miss a rare finding that is still there.
 
-use contract::{Bug, Bugs};
+use contract::{Bug, Bugs, Seed};
 use run::{RunContext, RunSpec};
 
 use super::nearby::Neighbourhood;
@@ -8,14 +8,15 @@ use super::outcome::has_saved_verdict;
 use super::search::TURNS;
 use super::search_nearby;
 use crate::batch::{Runner, Workers};
-use crate::hunt::is_calm;
 use crate::replay::SavedRun;
 use crate::scenario::Scenario;
 use crate::shrink::Effort;
 
 /// A finding is gone only if at least one nearby run in so many has come far enough to show it.
 const TELLING_RUNS_DIVISOR: u64 = 4;
-/// A failure of the very first run is usually a mistake in the test, which any run would show. It gets so few nearby runs.
+/// The seed of the run without faults that opens a test. It has the usual length, and fails alike in each call.
+pub(crate) const CALM_SEED: Seed = Seed(0);
+/// A failure of that run is usually a mistake in the test, which any run would show. So it gets only this many nearby runs.
 const CALM_RETRY_RUNS: u64 = 4;
 
 /// The fate of an earlier finding.
@@ -44,7 +45,8 @@ pub fn retry(
     if known.iter().any(|finding| saved.shows(finding)) {
         return Retry::Accepted;
     }
-    let runs = if is_calm(&saved.spec) { effort.runs.min(CALM_RETRY_RUNS) } else { effort.runs };
+    let was_calm = saved.spec.seed == CALM_SEED && saved.spec.schedule.is_empty();
+    let runs = if was_calm { effort.runs.min(CALM_RETRY_RUNS) } else { effort.runs };
     let effort = Effort { runs, ..effort };
     let Some(spec) = present_spec(saved, scenario, bug) else { return Retry::Undecided };
     let saved = SavedRun { spec, scenario: scenario.source().clone(), ..saved.clone() };
